@@ -52,8 +52,8 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   -d '{"filter":{"state":["dead"],"kind":["charge-card"]},"why":"the card service is back"}'
 \`\`\`
 
-- **Reads** use \`GET\` with query parameters. Because URLs end up in logs, two reads use \`POST\` instead: the list of groups,
-  and any filter with \`group\`, \`dedupKey\`, \`search\`, \`text\` or \`error\`.
+- **Reads** use \`GET\` with query parameters. Because URLs end up in logs, three reads use \`POST\` instead: the list of groups,
+  the search for names, and any filter with \`group\`, \`dedupKey\`, \`search\`, \`text\` or \`error\`.
 - **Changes** use \`POST\` with \`content-type: application/json\` and a body of at most 1 MB.
 - **For a [fleet](../guide/dashboard.md#fleets)**, add \`?member=<name>\` to the URL, also with \`POST\`.
 - **Times** are ISO 8601 strings in UTC. A request may use any offset, also as psql prints it: \`2030-01-31 13:00:00+01\`.
@@ -249,6 +249,13 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
     ],
   ],
   ['POST outboxes/skip', ['', 'Body: `SkipRequest`']],
+  [
+    'POST names',
+    [
+      '`NamesResponse`',
+      'Finds kinds, queues, schedules, streams, locks and outboxes. Body: `text`',
+    ],
+  ],
   ['GET members', ['`MembersResponse`', 'Only for a fleet: its members, worst first']],
   ['GET health', ['', '200 if the database responds within a second, otherwise 503. No body']],
   ['GET metrics', ['text', 'Metrics for Prometheus']],

@@ -1,3 +1,4 @@
+import { MAX_WAITING_MESSAGES } from '../core/counts.ts'
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
 import { decided } from '../journal/decisions.ts'
 import { NOW, statement } from '../database/statement.ts'
@@ -34,7 +35,7 @@ select
       select 1
       from millrace.outbox_line w
       where w.kind = h.kind and w.key = h.key and not w.is_over and w.job_id <> h.job_id
-      limit 1000
+      limit ${MAX_WAITING_MESSAGES}
     ) w
   )::int4 as waiting
 from (
@@ -48,12 +49,21 @@ order by h.kind, h.key
 limit $most::int`,
 )
 
+// The caller names the key, or else the message, and then no other one is skipped.
+//
 // Marks the dead message as skipped and announces its key; only `take_turns` then gives the turn to
 // the next message. The row is found by ctid: if the message was retried since the snapshot, its
 // row has changed, and it must not be skipped. It is also acknowledged, or a finding would suggest a
 // retry that delivers it out of order. A retry locks these rows in the other order, so that part does not wait.
 export const skipHalted: Statement<
-  { outbox: string; key: string; by: string | null; why: string | null; hint_until: string },
+  {
+    outbox: string
+    key: string | null
+    id: string | null
+    by: string | null
+    why: string | null
+    hint_until: string
+  },
   { id: string }
 > = statement(
   'skip_halted',
@@ -66,7 +76,8 @@ with halted as materialized (
     select ctid, halts, is_over from millrace.outbox_line l where l.job_id = h.job_id limit 1
   ) l
   where h.kind = $outbox::text
-    and h.key = $key::text
+    and h.key = coalesce($key::text, (select m.key from millrace.outbox_line m where m.job_id = $id::text limit 1))
+    and ($id::text is null or h.job_id = $id::text)
     and ${HALTED}
 ),
 due as materialized (

@@ -179,6 +179,7 @@ test('every dashboard route works with the documented grants', async () => {
   }
   const bodies = {
     'jobs/query': { text: 'web' },
+    names: { text: 'web' },
     'jobs/signal': { id: pending, name: 'go' },
     'jobs/reschedule': { ids: [pending], priority: 2 },
     'jobs/cancel': { ids: [pending] },

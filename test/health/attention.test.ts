@@ -40,6 +40,7 @@ function facts(
     retrying: new Map(),
     dead: [],
     hungRuns: [],
+    hasAllRuns: true,
     usualRunMs: new Map(),
     paces: new Map(),
     lockHolders: [],
@@ -96,7 +97,14 @@ function runs(
 }
 
 function lost(count: number): LostRunsRow {
-  return { lost: count, since: NOW, job_id: 'a', worker: 'app-1', is_stalled: false }
+  return {
+    lost: count,
+    has_more: false,
+    since: NOW,
+    job_id: 'a',
+    worker: 'app-1',
+    is_stalled: false,
+  }
 }
 
 const QUIET = { recent_runs: 0, recent_failed: 0 }
@@ -289,6 +297,7 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
           stream: 'orders',
           consumer: 'c',
           lag: 10_001,
+          has_more: false,
           saved: 0,
           unread_since: 0,
         },
@@ -334,7 +343,7 @@ test('a finding says in numbers what is wrong, and names the command that helps'
       level: 'error',
       subject: 're ports',
       message:
-        'more than 10,000 jobs are due, the oldest for 2 h 14 min. No live worker claims build-report from this queue; none was seen within a day.',
+        '10,000+ jobs are due, the oldest for 2 h 14 min. No live worker claims build-report from this queue; none was seen within a day.',
       cure: expect.stringContaining("millrace work <module> --queue 're ports'"),
       since: new Date(NOW - 2 * HOUR - 14 * MINUTE),
     },

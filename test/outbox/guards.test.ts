@@ -17,7 +17,7 @@ const names = async (t: StatementSetup, from: string) =>
   (await t.rows(`select ${NAME} from ${from}`)).join(' ')
 const due = (t: StatementSetup) => names(t, `ready where due_at < 'infinity'`)
 const skip = (t: StatementSetup, key: string) =>
-  t.run(skipHalted, { outbox: 'mails', key, by: 'ann', why: null, ...NO_HINTS })
+  t.run(skipHalted, { outbox: 'mails', key, id: null, by: 'ann', why: null, ...NO_HINTS })
 
 function turn(t: StatementSetup, ...ended: readonly string[]): Promise<unknown[]> {
   const keys = JSON.stringify(ended.map((key) => ({ kind: 'mails', key })))
@@ -93,6 +93,7 @@ test('a skip passes only the dead head that halts its key, and only once', async
   await t.run(skipHalted, {
     outbox: 'mails',
     key: 'b',
+    id: null,
     by: null,
     why: null,
     hint_until: 'infinity',

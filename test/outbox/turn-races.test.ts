@@ -176,7 +176,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
   const at = createNamespace(t.schema)
   const skip = bind(
     skipHalted,
-    { outbox: 'mails', key: 'k', by: null, why: null, hint_until: '-infinity', now },
+    { outbox: 'mails', key: 'k', id: null, by: null, why: null, hint_until: '-infinity', now },
     at,
   )
   const redrive = bind(

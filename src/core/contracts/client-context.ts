@@ -19,6 +19,8 @@ export interface ClientContext {
   readonly readLatestOutput?: ReadLatestOutput
   readonly readMessageOrder?: ReadMessageOrder
   readonly readOutboxLag?: ReadOutboxLag
+  readonly readWaits?: ReadWaits
+  readonly skipMessage?: SkipMessage
   /** What a `millrace` command needs at its end to reach this installation: ` --schema shop`. */
   readonly commandFlags?: string
 }
@@ -48,6 +50,25 @@ export type ReadMessageOrder = (ids: readonly string[]) => Promise<{
   /** For each message: whether it halts its key if it is dead. False once it was skipped. */
   readonly halts: ReadonlyMap<string, boolean>
 }>
+
+/** `outboxes.skip`, for a `key` or an `id`. With an `id`, it skips no other message than that one. */
+export type SkipMessage = (
+  message: { readonly outbox: string; readonly key: string | null; readonly id: string | null },
+  decision?: { by?: string | undefined; why?: string | undefined },
+) => Promise<{ readonly id: string } | null>
+
+/** Reads the reasons that `jobs.stats` does not tell apart, as of the time of its result. */
+export type ReadWaits = (at: Date) => Promise<readonly Wait[]>
+
+export interface Wait {
+  readonly queue: string
+  readonly kind: string
+  /** The count of `jobs.stats` that includes these jobs. None includes expired ones. */
+  readonly among: 'due' | 'retrying' | 'scheduled' | null
+  readonly reason: 'group-paused' | 'group-held' | 'key' | 'refused' | 'expired'
+  readonly jobs: number
+  readonly exact: boolean
+}
 
 /** Reads how far one outbox or all are behind, and lists up to `maxListed` keys. */
 export type ReadOutboxLag = (maxListed: number, outbox?: string) => Promise<OutboxLag>

@@ -1,10 +1,22 @@
+import type { Count } from '../counts.ts'
 import { formatNumber } from '../numbers.ts'
 
 /** Formats numbers and durations for messages. */
 
-/** `1 job`, `2,704 jobs`. */
-export function formatCount(value: number, singular: string, plural = `${singular}s`): string {
-  return `${formatNumber(value)} ${value === 1 ? singular : plural}`
+/** `2,704`, or `10,000+` for a lower bound. */
+export function countText(count: number | Count): string {
+  if (typeof count === 'number') return formatNumber(count)
+  return `${formatNumber(count.value)}${count.exact ? '' : '+'}`
+}
+
+/** `1 job`, `2,704 jobs`, `10,000+ jobs`. */
+export function formatCount(
+  count: number | Count,
+  singular: string,
+  plural = `${singular}s`,
+): string {
+  const text = countText(count)
+  return `${text} ${text === '1' ? singular : plural}`
 }
 
 const UNITS = [

@@ -143,6 +143,8 @@ export interface JobPageResponse extends PolledResponse {
     readonly waitMs: PercentilesResponse | null
     /** Runs with the same error as the last run of this job. */
     readonly sameError: number
+    /** The `errorId` of that error. Unless `exact`, `sameError` is a lower bound. */
+    readonly error?: { readonly id: string; readonly exact: boolean }
   } | null
 }
 

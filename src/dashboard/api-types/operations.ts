@@ -164,6 +164,7 @@ export interface StreamResponse {
 export interface ConsumerResponse {
   readonly as: string
   readonly offset: number
+  /** A lower bound unless `waiting` of its stream is exact. */
   readonly lag: number
   /** The process that is consuming; null if there is none. */
   readonly holder: string | null
@@ -197,6 +198,7 @@ export interface LockResponse {
 
 /** `GET api/outboxes` */
 export interface OutboxesResponse extends PolledResponse {
+  /** The first 1 000, by outbox and key. */
   readonly halted: readonly HaltedKeyResponse[]
   /** The 20 keys that are furthest behind, oldest first, without halted ones. */
   readonly lagging?: readonly LaggingKeyResponse[]
@@ -206,6 +208,8 @@ export interface OutboxesResponse extends PolledResponse {
   readonly outboxes: readonly OutboxResponse[]
   /** Statistics of their jobs. Each message is a job. */
   readonly kinds: readonly KindResponse[]
+  /** The queues of `kinds` that are paused. */
+  readonly pausedQueues: readonly string[]
 }
 
 export interface OutboxResponse {

@@ -163,7 +163,11 @@ export interface OverviewResponse extends PolledResponse {
   readonly rates: RatesResponse
   /** The first five. */
   readonly failures: readonly FailureResponse[]
+  /** False: only the newest failures were read, so their counts are lower bounds. */
+  readonly hasAllFailures: boolean
   readonly kinds: readonly KindResponse[]
+  /** Why the pending jobs wait. Each job counts once. */
+  readonly waits: readonly WaitResponse[]
   readonly pausedQueues: readonly string[]
   readonly limitedQueues: readonly {
     readonly queue: string
@@ -175,6 +179,37 @@ export interface OverviewResponse extends PolledResponse {
   readonly lastWorker?: { readonly seenAt: Time; readonly isStopped: boolean } | null
   /** If there are dead jobs, and none died in the last hour: when the newest one died. */
   readonly lastDeadAt?: Time
+}
+
+/** The reasons of due jobs come first. `turn`: the jobs wait for a free worker. `key`: for another job with their key. */
+export type WaitReason =
+  | 'queue-paused'
+  | 'group-paused'
+  | 'queue-held'
+  | 'group-held'
+  | 'no-worker'
+  | 'limit'
+  | 'turn'
+  | 'retrying'
+  | 'refused'
+  | 'scheduled'
+  | 'key'
+  | 'paused'
+  | 'suspended'
+  | 'expired'
+
+export interface WaitResponse {
+  readonly queue: string
+  readonly reason: WaitReason
+  readonly jobs: CountResponse
+}
+
+/** `POST api/names`: up to ten names of each type that contain `text`, ignoring case. */
+export interface NamesResponse {
+  readonly names: readonly {
+    readonly type: 'kind' | 'queue' | 'schedule' | 'stream' | 'lock' | 'outbox'
+    readonly name: string
+  }[]
 }
 
 /** A figure of the last three minutes, and its median in the older half of the last hour. Null: nothing was measured. */
@@ -209,6 +244,8 @@ export interface QueueSummaryResponse extends TrendsResponse {
 /** Failed runs of one kind with the same error. Placeholders such as `#` replace the parts of a message that vary. */
 export interface FailureResponse {
   readonly kind: string
+  /** Names the kind and error in links. Groups that look the same after redaction share it. */
+  readonly errorId: string
   readonly error: GroupErrorResponse
   readonly runs: number
   readonly dead: number
@@ -227,8 +264,9 @@ export interface FailureResponse {
 /** `GET api/failures` */
 export interface FailuresResponse extends PolledResponse {
   readonly from: Time
+  /** The 100 most frequent. */
   readonly groups: readonly FailureResponse[]
-  /** False: only the newest failures were read, back to `until`. */
+  /** False: failures before `until` may be missing, so the counts are lower bounds. */
   readonly isComplete: boolean
   readonly until: Time
 }

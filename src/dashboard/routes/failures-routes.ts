@@ -1,5 +1,7 @@
-import { duration } from '../../index.ts'
-import type { FailureGroup, FailuresOptions } from '../../index.ts'
+import { createHash } from 'node:crypto'
+import { ID } from '../../core/message-rules.ts'
+import { duration, errorKey } from '../../index.ts'
+import type { ErrorKey, FailureGroup, FailuresOptions } from '../../index.ts'
 import type { FailureResponse, FailuresResponse } from '../api-types/overview.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
@@ -32,11 +34,20 @@ async function readFailures(
   }
 }
 
+/** Names a redacted error in a URL, without its text. It is equal for the errors of one group, in which an id counts as a number. */
+export function errorIdOf(kind: string, error: ErrorKey): string {
+  const { name, message, status, code } = errorKey(error)
+  const text = JSON.stringify([kind, name, message.replaceAll(ID, '#'), status, code])
+  return createHash('sha256').update(text).digest('hex').slice(0, 12)
+}
+
 export function toFailureResponse(group: FailureGroup, redaction: Redaction): FailureResponse {
+  const error = redaction.error(group.error, group.kind)
   return {
     kind: group.kind,
+    errorId: errorIdOf(group.kind, error),
     error: {
-      ...redaction.error(group.error, group.kind),
+      ...error,
       group: groupName(group),
       exact: true,
       ...(group.error.byCause === true && { byCause: true }),

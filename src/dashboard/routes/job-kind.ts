@@ -1,10 +1,10 @@
-import { ID } from '../../core/message-rules.ts'
+import { MAX_FAILURE_GROUPS } from '../../core/counts.ts'
 import { sum } from '../../core/numbers.ts'
 import { UnknownJobError } from '../../errors.ts'
-import { errorKey } from '../../index.ts'
-import type { ErrorKey, Mill, JobTexts } from '../../index.ts'
+import type { Mill, JobTexts } from '../../index.ts'
 import type { EntryResponse, JobResponse, JobPageResponse } from '../api-types/jobs.ts'
 import type { RouteContext } from '../route.ts'
+import { errorIdOf } from './failures-routes.ts'
 
 /** Throws `UnknownJobError`. */
 export async function kindOf(mill: Mill, id: string): Promise<string> {
@@ -26,24 +26,19 @@ export async function kindInLastHour(
   const { kinds } = await statsCache.rates.get()
   const rates = kinds.find(({ queue, kind }) => queue === job.queue && kind === job.kind)
   if (rates === undefined) return null
-  const last = history.find(({ error }) => error !== null)?.error
-  let sameError = 0
-  if (last !== undefined && last !== null) {
-    const { groups } = await (byCause ? statsCache.failuresByCause : statsCache.failures).get()
-    // Both are redacted, as the viewer sees them.
-    const isWrapper = last.name === 'StepFailedError' || last.name === 'CallFailedError'
-    const lastGroup = groupOf(byCause && isWrapper ? (last.causes?.[0] ?? last) : last)
-    const same = groups.filter(
-      ({ kind, error }) => kind === job.kind && groupOf(redaction.error(error, kind)) === lastGroup,
-    )
-    sameError = sum(same.map(({ runs }) => runs))
-  }
   const { completed, failed, runMs, waitMs } = rates
-  return { completed: sum(completed), failed: sum(failed), runMs, waitMs, sameError }
-}
-
-/** Equal for the errors of one group, in which an id and a number count as the same. */
-function groupOf(error: ErrorKey): string {
-  const { name, message, status, code } = errorKey(error)
-  return JSON.stringify([name, message.replaceAll(ID, '#'), status, code])
+  const hour = { completed: sum(completed), failed: sum(failed), runMs, waitMs }
+  const last = history.find(({ error }) => error !== null)?.error
+  if (last === undefined || last === null) return { ...hour, sameError: 0 }
+  const { groups, isComplete } = await (
+    byCause ? statsCache.failuresByCause : statsCache.failures
+  ).get()
+  // Both are redacted, as the viewer sees them.
+  const isWrapper = last.name === 'StepFailedError' || last.name === 'CallFailedError'
+  const id = errorIdOf(job.kind, byCause && isWrapper ? (last.causes?.[0] ?? last) : last)
+  const same = groups.filter(
+    ({ kind, error }) => errorIdOf(kind, redaction.error(error, kind)) === id,
+  )
+  const exact = isComplete && (same.length > 0 || groups.length < MAX_FAILURE_GROUPS)
+  return { ...hour, sameError: sum(same.map(({ runs }) => runs)), error: { id, exact } }
 }

@@ -9,6 +9,7 @@ import { timeOrNull } from './job-response.ts'
 import { readKindStats, toStatsResponse } from './kind-stats.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
 import { toQueueSummaries } from './queue-summaries.ts'
+import { toWaitResponses } from './queue-waits.ts'
 import { cachedRoute } from '../route.ts'
 
 export const overviewRoutes: Routes = {
@@ -58,7 +59,7 @@ const HOUR_MS = 3_600_000
 type OverviewData = Omit<OverviewResponse, 'at' | 'refresh'> & { readonly at: Date }
 
 async function readOverview(
-  { mill, statsCache, redaction }: RouteContext,
+  { mill, statsCache, redaction, clientContext }: RouteContext,
   seesPayloads: boolean,
   byCause: boolean,
 ): Promise<OverviewData> {
@@ -75,6 +76,7 @@ async function readOverview(
     finishedAfter: new Date(stats.at.getTime() - HOUR_MS),
   })
   const drainTimes = await readDrainTimes(mill, queues, stats)
+  const knownWaits = (await clientContext.readWaits?.(stats.at)) ?? []
   return {
     at: stats.at,
     attention: toFindingResponses(attention, seesPayloads, redaction),
@@ -85,7 +87,9 @@ async function readOverview(
     deadInLastHour,
     rates: toRatesResponse(rates),
     failures: failures.groups.slice(0, 5).map((group) => toFailureResponse(group, redaction)),
+    hasAllFailures: failures.isComplete,
     kinds,
+    waits: toWaitResponses(kinds, queues, knownWaits),
     pausedQueues: queues.filter(({ paused }) => paused).map(({ queue }) => queue),
     limitedQueues: queues.flatMap(({ queue, limits }) =>
       limits === undefined ? [] : { queue, limits: toLimitStatusResponse(limits) },

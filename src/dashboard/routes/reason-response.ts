@@ -1,4 +1,5 @@
 import { rateLimitText, usedSlotsText } from '../../core/format/limit-text.ts'
+import { countText } from '../../core/format/quantities.ts'
 import { STEP_LABELS } from '../../core/format/step-labels.ts'
 import type { ExplainReason, ExplainReport, SuspendedReason } from '../../index.ts'
 import type { ReasonResponse } from '../api-types/jobs.ts'
@@ -70,7 +71,7 @@ function textOf(reason: ExplainReason, redact: RedactText): string {
     case 'worker-full':
       return `All workers are full: ${reason.running} of ${reason.cap} slots are taken.`
     case 'behind':
-      return `${reason.ahead.exact ? '' : 'At least '}${reason.ahead.value} due jobs come first.`
+      return `${countText(reason.ahead)} due jobs come first.`
     case 'key-held':
       return `It is waiting for job ${reason.by} with the same key to end.`
     case 'key-halted':

@@ -7,6 +7,7 @@ import { jobChangeRoutes } from './job-change-routes.ts'
 import { jobsRoutes } from './jobs-routes.ts'
 import { kindsRoutes } from './kinds-routes.ts'
 import { locksRoutes } from './locks-routes.ts'
+import { namesRoutes } from './names-routes.ts'
 import { outboxesRoutes } from './outboxes-routes.ts'
 import { overviewRoutes } from './overview-routes.ts'
 import { queuesRoutes } from './queues-routes.ts'
@@ -41,6 +42,7 @@ const ALL: Routes = {
   ...kindsRoutes,
   ...locksRoutes,
   ...outboxesRoutes,
+  ...namesRoutes,
 }
 
 /** All routes, by method and name: `GET overview`. */

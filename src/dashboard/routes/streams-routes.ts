@@ -1,3 +1,4 @@
+import { cappedCount, MAX_WAITING_EVENTS } from '../../core/counts.ts'
 import { defineStream, typed } from '../../index.ts'
 import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
 import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/operations.ts'
@@ -5,8 +6,6 @@ import type { RouteContext, Call, Routes } from '../route.ts'
 import { cachedRoute, fixedRoute } from '../route.ts'
 
 const MAX_EVENTS = 200
-/** `mill.streams.list` stops counting at this number. */
-const MAX_WAITING_COUNT = 10_000
 
 export const streamsRoutes: Routes = {
   'GET streams': fixedRoute(
@@ -54,7 +53,7 @@ async function toStreamResponse(record: StreamRecord, mill: Mill): Promise<Strea
     stream,
     head,
     events,
-    waiting: { value: waiting, exact: waiting < MAX_WAITING_COUNT },
+    waiting: cappedCount(waiting, MAX_WAITING_EVENTS),
     consumers: await mill.streams.consumers(streamByName(stream)),
   }
 }

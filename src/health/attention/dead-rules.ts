@@ -44,7 +44,7 @@ export function deadJobs(facts: Facts, { countsLost }: LostOption): readonly Fin
       message:
         jobs === 1 && !hasMore
           ? `1 job died ${formatAge(now - last)} ago.`
-          : `${hasMore ? 'at least ' : ''}${formatCount(jobs, 'job')} died within a day, the last ${formatAge(now - last)} ago.`,
+          : `${formatCount({ value: jobs, exact: !hasMore }, 'job')} died within a day, the last ${formatAge(now - last)} ago.`,
       cure: `To see the errors: ${command(`jobs failures ${ofKind} --last 1d`)}. ${retryCure(facts, kind, own)}. If they need no retry: ${command(`jobs acknowledge ${select(kind, own, []).filter}`)}`,
       since: new Date(since),
     } as const
@@ -69,7 +69,7 @@ function retryCure(facts: Facts, kind: string, reported: Rows): string {
   const failed = reported.filter(({ cause }) => cause !== 'gave-up')
   const open = facts.dead.filter((each) => !each.is_acknowledged)
   const { filter, jobs } = select(kind, failed.length === 0 ? reported : failed, open)
-  const count = `${reported[0]?.has_more === true ? 'at least ' : ''}${formatCount(jobs, 'job')}`
+  const count = formatCount({ value: jobs, exact: reported[0]?.has_more !== true }, 'job')
   // Before the command, because the command line prints the text after it with the next one.
   const hookNote =
     reported[0]?.has_hook === true ? ' (this skips workflows whose hook has run)' : ''

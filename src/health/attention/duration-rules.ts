@@ -36,7 +36,7 @@ export function hungRuns(facts: Facts, due: readonly DueJobs[]): HungRunFindings
 }
 
 function hungRun(
-  { now, command }: Facts,
+  { now, command, hasAllRuns }: Facts,
   { job_id: job, kind, worker, schedule, started_at: since, usualMs }: HungRun,
   { others, behind }: { readonly others: number; readonly behind: readonly DueJobs[] },
 ): Finding {
@@ -50,7 +50,9 @@ function hungRun(
       : `Runs of this kind usually end within ${formatAge(Math.max(usualMs, 1_000))}.`,
     ...(others === 0
       ? []
-      : [`${formatCount(others, 'more run is', 'more runs are')} far too long.`]),
+      : [
+          `${formatCount({ value: others, exact: hasAllRuns }, 'more run is', 'more runs are')} far too long.`,
+        ]),
     ...(behind.length === 0 ? [] : [`No slot is left, and ${jobsText(behind)} due.`]),
   ]
   return {
@@ -74,7 +76,7 @@ export function stuckWorkflows({ now, command, stuckWaits }: Facts): readonly Fi
     if (oldest !== own[0]) return []
     const jobs = sum(own.map((each) => each.jobs))
     const age = formatAge(now - since)
-    const who = `${hasMore ? 'at least ' : ''}${formatCount(jobs, 'workflow has', 'workflows have')}`
+    const who = formatCount({ value: jobs, exact: !hasMore }, 'workflow has', 'workflows have')
     return {
       ...ofRule('workflow-stuck'),
       level: 'warning',

@@ -4,6 +4,7 @@ import { fineSum, histogramSum } from '../../jobs/events/rollup-statements.ts'
 
 /** A run or a wait needs attention if it is this many times as long as usual. */
 export const MAX_TIMES_USUAL = 10
+export const MAX_LONG_RUNS = 1_000
 
 export interface LongRunRow {
   readonly job_id: string
@@ -24,7 +25,7 @@ with runs as materialized (
   from millrace.leases l
   where l.started_at < $before::text::timestamptz and l.lease_ends_at > $now::text::timestamptz
   order by row_number() over (partition by l.kind order by l.started_at, l.job_id)
-  limit 1000
+  limit ${MAX_LONG_RUNS}
 )
 select
   r.job_id, r.kind, r.worker, (extract(epoch from r.started_at) * 1000)::float8 as started_at, r.has_progress,

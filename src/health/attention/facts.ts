@@ -1,3 +1,4 @@
+import { MAX_HALTED_KEYS } from '../../core/counts.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
@@ -129,7 +130,6 @@ const MAX_WORKERS = 1_000
 // Shared by all queues.
 const MAX_PENDING_JOBS = 50_000
 const MAX_FINDINGS_PER_RULE = 100
-const MAX_HALTED_KEYS = 1_000
 const MAX_FAILURES = 5_000
 const MAX_ROWS = 10_000
 
@@ -313,7 +313,7 @@ async function readFailureFacts(runner: Runner, now: number) {
       lapsed_before: lapsed,
       max_rows: MAX_FAILURES,
     }),
-    runner.run(expiredLeases, { before: lapsed, most: MAX_ROWS }),
+    runner.run(expiredLeases, { before: lapsed, most: failures.MAX_COUNTED_LEASES }),
   ])
   const retrying = runs.some(isQuietAfterFailures)
     ? await runner.run(failures.retryingKinds, {

@@ -1,3 +1,4 @@
+import { cappedCount } from '../../core/counts.ts'
 import { groupBy } from '../../core/maps.ts'
 import { groupOf, queueOf } from '../../core/stored-queue.ts'
 import { formatNumber, sum } from '../../core/numbers.ts'
@@ -10,7 +11,7 @@ import type { LostOption } from './dead-rules.ts'
 import type { FailingKind } from './failing-kinds.ts'
 import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
-import { MAX_REFUSED_JOBS } from './failure-statements.ts'
+import { MAX_COUNTED_LEASES, MAX_REFUSED_JOBS } from './failure-statements.ts'
 import { failsOften, isQuietAfterFailures, MIN_FAILURE_RATE } from './failure-rate.ts'
 
 const MIN_RETRYING_JOBS = 10
@@ -84,7 +85,7 @@ export function refusedRuns({ command, refusedKinds }: Facts): readonly Finding[
       level: 'error',
       subject: kind,
       job,
-      message: `${jobs < MAX_REFUSED_JOBS ? '' : 'at least '}${formatCount(jobs, 'job')} cannot continue, because a run was refused (${code}).`,
+      message: `${formatCount(cappedCount(jobs, MAX_REFUSED_JOBS), 'job')} cannot continue, because a run was refused (${code}).`,
       error: message,
       cure: `Correct the code as the error says, and deploy it. ${is_repeatable ? 'If a job still waits afterwards' : 'Then, because the job or one of its steps may run only once, check that it can start again'}, make it due: ${resume}`,
       since: new Date(at),
@@ -93,12 +94,12 @@ export function refusedRuns({ command, refusedKinds }: Facts): readonly Finding[
 }
 
 export function missingPatches({ command, missingPatches: rows }: Facts): readonly Finding[] {
-  return rows.map(({ kind, patch, job_id: job, jobs }) => ({
+  return rows.map(({ kind, patch, job_id: job, jobs, has_more: hasMore }) => ({
     ...ofRule('patch-missing'),
     level: 'error',
     subject: kind,
     job,
-    message: `${formatCount(jobs, 'job')} cannot continue, because the handler lacks the patch ${JSON.stringify(patch)}.`,
+    message: `${formatCount({ value: jobs, exact: !hasMore }, 'job')} cannot continue, because the handler lacks the patch ${JSON.stringify(patch)}.`,
     cure: `Deploy code that calls run.patched(${JSON.stringify(patch)}). To see one of the jobs: ${command('jobs show', [job])}`,
     since: null,
   }))
@@ -133,13 +134,14 @@ export function lostRuns({ command, lostRuns: row }: Facts): readonly Finding[] 
   const { lost, since, job_id: job, worker, is_stalled: isStalled } = row
   // A blocked event loop repeats work each time, so one such run is enough.
   if (lost <= MAX_TOLERATED_LOST_RUNS && !isStalled) return []
+  const runs = formatCount({ value: lost, exact: !row.has_more }, 'run')
   const text = isStalled
     ? {
-        message: `the lease of ${formatCount(lost, 'run')} expired within 10 minutes. Worker ${worker} reports that its event loop was blocked, or its process suspended.`,
+        message: `the lease of ${runs} expired within 10 minutes. Worker ${worker} reports that its event loop was blocked, or its process suspended.`,
         cure: `Move CPU-heavy work to a worker thread, or raise the lease. To see for how long, and what was running: ${command('jobs journal', [job])}`,
       }
     : {
-        message: `${formatCount(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired. The last was ${worker}.`,
+        message: `${runs} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired. The last was ${worker}.`,
         cure: `Look for processes that ran out of memory, or were killed before their grace period was over. To list the workers: ${command('workers')}. To see one of the jobs: ${command('jobs show', [job])}`,
       }
   return [
@@ -167,7 +169,7 @@ export function lapsedLeases({
       ...ofRule('leases-expired'),
       level: 'error',
       subject: null,
-      message: `the lease of ${formatCount(leases, 'job')} has expired, the first ${formatAge(now - since)} ago, and no other worker has taken over.`,
+      message: `the lease of ${formatCount(cappedCount(leases, MAX_COUNTED_LEASES), 'job')} has expired, the first ${formatAge(now - since)} ago, and no other worker has taken over.`,
       cure: `Start a worker for any kind: ${command('work <module>')}. To list the jobs: ${command('jobs list --state running')}`,
       since: new Date(since),
     },

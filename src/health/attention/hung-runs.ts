@@ -2,7 +2,7 @@ import { readHistogram } from '../../core/time/duration-buckets.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { percentilesOf } from '../../core/time/percentiles.ts'
-import { longRuns, MAX_TIMES_USUAL, runTimes } from './duration-statements.ts'
+import { longRuns, MAX_LONG_RUNS, MAX_TIMES_USUAL, runTimes } from './duration-statements.ts'
 import type { LongRunRow, RunTimesRow } from './duration-statements.ts'
 
 /** A run that is far longer than usual for its kind. */
@@ -20,6 +20,8 @@ const MIN_COMPLETED_RUNS = 3
 export interface RunFacts {
   /** The oldest first. */
   readonly hungRuns: readonly HungRun[]
+  /** Whether all long runs were read. */
+  readonly hasAllRuns: boolean
   /** The usual time of a run. Read only for kinds that have long runs, or hold slots in which no run ends. */
   readonly usualRunMs: ReadonlyMap<string, number>
 }
@@ -31,7 +33,7 @@ export async function readRunFacts(
 ): Promise<RunFacts> {
   const runs = await runner.run(longRuns, { before: instantText(now - MIN_RUN_MS) })
   const kinds = [...new Set([...runs.map(({ kind }) => kind), ...stalledKinds])]
-  if (kinds.length === 0) return { hungRuns: [], usualRunMs: new Map() }
+  if (kinds.length === 0) return { hungRuns: [], hasAllRuns: true, usualRunMs: new Map() }
   const times = await runner.run(runTimes, {
     kinds: JSON.stringify(kinds),
     since: instantText(now - HISTORY_MS),
@@ -45,7 +47,7 @@ export async function readRunFacts(
         ? !hasProgress && now - startedAt > MAX_RUN_WITHOUT_HISTORY_MS
         : now - startedAt > MAX_TIMES_USUAL * usualMs,
     )
-  return { hungRuns, usualRunMs }
+  return { hungRuns, hasAllRuns: runs.length < MAX_LONG_RUNS, usualRunMs }
 }
 
 // A mean hides a few long runs among short ones, and a histogram has an upper bound.

@@ -315,12 +315,10 @@ function oldestOf(due: readonly DueJobs[]): number {
   return Math.min(...due.map(({ jobs }) => jobs.oldest_due_at))
 }
 
-/** `1 job is`, `2,410 jobs are`, `more than 10,000 jobs are`. */
+/** `1 job is`, `2,410 jobs are`, `10,000+ jobs are`. */
 export function jobsText(due: readonly Pick<DueJobs, 'jobs'>[]): string {
-  const number = sum(due.map(({ jobs }) => jobs.due))
-  if (due.some(({ jobs }) => jobs.has_more))
-    return number <= 2
-      ? `at least ${formatCount(number, 'job is', 'jobs are')}`
-      : `more than ${formatNumber(number - 1)} jobs are`
-  return `${formatCount(number, 'job')} ${number === 1 ? 'is' : 'are'}`
+  const read = sum(due.map(({ jobs }) => jobs.due))
+  const exact = !due.some(({ jobs }) => jobs.has_more)
+  // The statement reads one job beyond its limit.
+  return formatCount({ value: exact || read <= 2 ? read : read - 1, exact }, 'job is', 'jobs are')
 }

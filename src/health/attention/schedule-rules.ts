@@ -98,14 +98,14 @@ function failuresByKind<Row extends Record<'schedule' | 'kind' | 'job_id', strin
   rows: readonly Row[],
   describe: (row: Row, others: string) => Pick<Finding, 'message' | 'cure' | 'since'>,
 ): readonly Finding[] {
-  const atLeast = rows.length >= MAX_FAILED_SCHEDULES ? 'at least ' : ''
+  const exact = rows.length < MAX_FAILED_SCHEDULES
   return rows.flatMap((row) => {
     const { schedule: subject, kind, job_id: job } = row
     const [first, ...others] = rows.filter((each) => each.kind === kind)
     if (row !== first) return []
     const texts = describe(
       row,
-      others.length === 0 ? '' : atLeast + formatCount(others.length, 'other schedule'),
+      others.length === 0 ? '' : formatCount({ value: others.length, exact }, 'other schedule'),
     )
     return { ...ofRule('schedule-failed'), level: 'error', subject, kind, job, ...texts } as const
   })

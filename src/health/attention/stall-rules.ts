@@ -170,8 +170,7 @@ function blockedText(
   { type, queue, waiting, has_more: hasMore, since, schedule }: Blocked,
   now: number,
 ): string {
-  const count = (noun: string): string =>
-    `${hasMore ? 'at least ' : ''}${formatCount(waiting, noun)}`
+  const count = (noun: string): string => formatCount({ value: waiting, exact: !hasMore }, noun)
   const age = formatAge(now - since)
   switch (type) {
     case 'key':

@@ -15,10 +15,9 @@ import { releasedMigrations } from '../../database/migration-files.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/inspect/known-workers.ts'
 import { olderWorkers } from '../../worker/presence/heartbeat-statements.ts'
 import { lapsedLeases } from '../attention/failure-rules.ts'
+import { MAX_COUNTED_LEASES } from '../attention/failure-statements.ts'
 import { createCommand } from '../command.ts'
 import { groupBy } from '../../core/maps.ts'
-
-const MAX_COUNTED_LEASES = 10_000
 
 /** The rule `leases-expired`, under the code that `diagnose()` has for it. */
 export async function checkLeases({

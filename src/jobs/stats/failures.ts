@@ -1,3 +1,4 @@
+import { MAX_FAILURE_GROUPS } from '../../core/counts.ts'
 import { hideQueryValuesInStack } from '../../core/query-errors.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
@@ -64,7 +65,7 @@ export interface Failures {
 
 const DEFAULT_PERIOD_MS = 3_600_000
 const MAX_SCANNED_FAILURES = 5_000
-const MAX_GROUPS = 100
+const MAX_SEARCHED_FAILURES = 50_000
 
 export async function readFailures(
   options: FailuresOptions,
@@ -79,7 +80,8 @@ export async function readFailures(
     kind: options.kind === undefined ? null : kindOption(options.kind),
     by_cause: checkBoolean('byCause', options.byCause ?? false),
     bound: MAX_SCANNED_FAILURES,
-    most: MAX_GROUPS,
+    searched: options.kind === undefined ? MAX_SCANNED_FAILURES : MAX_SEARCHED_FAILURES,
+    most: MAX_FAILURE_GROUPS,
   })
   const readUntil = rows[0]?.read_until ?? null
   return {

@@ -68,8 +68,8 @@ const counting = (counted: Partial<typeof NONE>): string =>
 //
 // The groups of a queue are one range of that index. The server compares the due time in the index, which is faster than a
 // probe for each group.
-export const walked = (due: string, counts: string): string => {
-  const condition = `r.due_at ${due} $now::text::timestamptz
+export const walked = (due: string, counts: string, time = '$now::text::timestamptz'): string => {
+  const condition = `r.due_at ${due} ${time}
           and (r.expires_at is null or r.expires_at > $now::text::timestamptz)`
   return `
   select q.queue, w.*

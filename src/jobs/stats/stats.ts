@@ -1,3 +1,5 @@
+import { sumCounts } from '../../core/counts.ts'
+import type { Count } from '../../core/counts.ts'
 import { checkOptions } from '../../core/options.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import { dateOrNull } from '../inspect/records.ts'
@@ -9,11 +11,7 @@ import { namesOrNull, warnAboutFilter } from '../inspect/list/filter.ts'
 import type { BulkContext } from '../change/bulk.ts'
 import { WORKER_ALIVE_TTL_MS } from '../inspect/known-workers.ts'
 
-/** A count that may be capped. If `exact` is `false`, `value` is a lower bound. */
-export interface Count {
-  readonly value: number
-  readonly exact: boolean
-}
+export type { Count }
 
 /**
  * The job counts of one queue and kind. A pending job counts once: as `due`, `scheduled`,
@@ -151,10 +149,7 @@ function toQueueStats(row: StatsRow): readonly QueueStats[] {
 function totalOf(queues: readonly QueueStats[]): Stats['total'] {
   const sum = (of: (each: QueueStats) => number): number =>
     queues.reduce((total, each) => total + of(each), 0)
-  const count = (of: (each: QueueStats) => Count): Count => ({
-    value: sum((each) => of(each).value),
-    exact: queues.every((each) => of(each).exact),
-  })
+  const count = (of: (each: QueueStats) => Count): Count => sumCounts(queues.map(of))
   return {
     due: count(({ due }) => due),
     scheduled: count(({ scheduled }) => scheduled),

@@ -1,3 +1,4 @@
+import { MAX_WAITING_EVENTS } from '../../core/counts.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
@@ -8,11 +9,11 @@ export interface StreamRow {
   readonly waiting: number
 }
 
-// Counts to 10 000 at most, so that a large backlog does not make it slow.
+// The count is capped, so that a large backlog does not make it slow.
 const WAITING = (stream: string): string => `
   (
     select count(*)::int4
-    from (select from millrace.event_inbox i where i.stream = ${stream} limit 10000) w
+    from (select from millrace.event_inbox i where i.stream = ${stream} limit ${MAX_WAITING_EVENTS}) w
   )`
 
 const END = (stream: string, direction: 'asc' | 'desc'): string => `

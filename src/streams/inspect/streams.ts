@@ -35,7 +35,7 @@ export interface ConsumerRecord {
   readonly as: string
   /** The offset that it has saved. 0 if it has saved none. */
   readonly offset: number
-  /** How many events it has not read yet. */
+  /** How many events it has not read yet. Of those without an offset, at most 10 000 count. */
   readonly lag: number
   /** The process that is reading, as `host:pid:…`. Null if there is none. */
   readonly holder: string | null

@@ -1,3 +1,4 @@
+import { MAX_LISTED_WORKERS } from '../../core/counts.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { LIVE_COLUMNS } from '../../jobs/inspect/inspect-statements.ts'
@@ -43,7 +44,7 @@ with seen as materialized (
   from ${KNOWN_WORKERS} w
   where seen_at > $seen_after::text::timestamptz
   order by ${isAlive('w')} desc, seen_at desc
-  limit 1000
+  limit ${MAX_LISTED_WORKERS}
 ),
 held as materialized (
   select *

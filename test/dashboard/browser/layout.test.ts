@@ -53,9 +53,9 @@ test('the overview has one row for each queue, with its status, and names those 
     .poll(async () => (await rows.allInnerTexts()).map((row) => row.replaceAll(/\s+/g, ' ')))
     .toEqual([
       expect.stringMatching(/^imports Paused 0/),
-      expect.stringMatching(/^mail No worker receipt ?welcome 2 /),
-      expect.stringMatching(/^payments .*On hold charge /),
-      expect.stringMatching(/^reports Idle report 0/),
+      expect.stringMatching(/^mail No worker 2 without a worker receipt ?welcome 2 /),
+      expect.stringMatching(/^payments .*On hold 1 paused by a handler charge /),
+      expect.stringMatching(/^reports Waiting 1 scheduled report 0 1 /),
     ])
   const lines = await page.locator('.stopped-queues p').allTextContents()
   expect(lines).toEqual(['1 queue is paused:imports', '1 queue is on hold:payments'])

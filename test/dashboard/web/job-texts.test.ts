@@ -218,7 +218,7 @@ test.each([false, true])(
 test.each([
   [4, 0, '4 failed attempts took 4.0 s'],
   [8, 4, '8 failed attempts took 8.0 s'],
-  [10, 4, 'at least 10 failed attempts'],
+  [10, 4, '10+ failed attempts'],
 ])(
   '%i kept attempts count after a manual retry, without the time between them',
   (length, failures, text) => {

@@ -49,7 +49,7 @@ const SAMPLES: readonly Sample[] = [
     query: (namespace) =>
       bind(
         skipHalted,
-        { outbox: 'mails', key: 'key 1', by: null, why: null, hint_until: now, now },
+        { outbox: 'mails', key: 'key 1', id: null, by: null, why: null, hint_until: now, now },
         namespace,
       ),
     reads: ['outbox_heads_pkey', 'outbox_line_pkey', 'finished_pkey'],

@@ -63,7 +63,7 @@ function shortReasonText(reason: ExplainReason): string {
     case 'worker-full':
       return `all its workers are full: ${reason.running} of ${reason.cap} slots are taken`
     case 'behind':
-      return `it is behind ${reason.ahead.exact ? '' : 'at least '}${formatCount(reason.ahead.value, 'due job')}`
+      return `it is behind ${formatCount(reason.ahead, 'due job')}`
     case 'key-held':
       return `it waits for job ${reason.by} of the same key`
     case 'key-halted':

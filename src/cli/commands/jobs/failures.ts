@@ -67,7 +67,7 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
   const found = await mill.jobs.failures(options)
   output.document(found, () =>
     found.groups.length === 0
-      ? `no run failed since ${found.from.toISOString()}`
+      ? `no run failed since ${found.until.toISOString()}`
       : table(
           [
             'kind',

@@ -1,9 +1,19 @@
 import type { VNode } from 'preact'
-import type { FindingResponse, PageName, LinkResponse } from '../../api-types/overview.ts'
+import type {
+  FindingResponse,
+  OverviewResponse,
+  PageName,
+  LinkResponse,
+} from '../../api-types/overview.ts'
 import { causesFirst } from '../../../core/format/causes-first.ts'
 import { cureParts } from '../../../core/format/cure-parts.ts'
+import type { Route } from '../format/fragment.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
+import { OVERVIEW_PATH } from '../store/overview-path.ts'
+import { route } from '../store/route.ts'
+import { useQuery } from '../store/use-query.ts'
+import { useValue } from '../store/value.ts'
 import { Glyph } from './glyph.tsx'
 import { Sentence } from './time.tsx'
 import { Link } from './link.tsx'
@@ -34,11 +44,25 @@ const LINKS: Readonly<Record<PageName, string>> = {
   server: 'Check the server',
 }
 
-/**
- * One line for each finding, with a link to the page that has the details. That page and the server page
- * show the suggested fix instead.
- */
+/** The findings that link to the current page, with their advice. */
+export function PageFindings(): VNode | null {
+  const current = useValue(route)
+  const { data } = useQuery<OverviewResponse>(OVERVIEW_PATH, current.of === null ? 30_000 : 5_000)
+  const findings = (data?.attention ?? []).filter(
+    ({ page, related }) => leadsTo(page, current) || (related && leadsTo(related, current)),
+  )
+  return findings.length === 0 ? null : <Findings of={findings} here={current.page} />
+}
+
+function leadsTo({ name, of, query }: LinkResponse, current: Route): boolean {
+  if (name !== current.page) return false
+  if (query === undefined) return of === current.of
+  return Object.entries(query).every(([key, value]) => (current.query.get(key) ?? '') === value)
+}
+
+/** One line for each finding, with links to the other pages that have details. All pages but the overview show the advice. */
 export function Findings({ of, here }: { of: readonly FindingResponse[]; here: PageName }): VNode {
+  const current = useValue(route)
   const lines = causesFirst(of).flatMap((group) => {
     const [first] = group
     if (first.cause === undefined) return [{ finding: first, isVictim: false }]
@@ -61,12 +85,11 @@ export function Findings({ of, here }: { of: readonly FindingResponse[]; here: P
           <p>
             <span class="sr-only">{finding.level === 'error' ? 'Error: ' : 'Warning: '}</span>
             <Message {...finding} />
-            {(here === 'server' || finding.page.name === here) && finding.cure !== '' ? (
-              <Cure {...finding} />
-            ) : null}
+            {here !== 'overview' && finding.cure !== '' ? <Cure {...finding} /> : null}
           </p>
-          {finding.page.name === here ? null : <DetailsLink {...finding.page} />}
-          {finding.related === undefined ? null : <DetailsLink {...finding.related} />}
+          {[finding.page, finding.related].map((link) =>
+            link === undefined || leadsTo(link, current) ? null : <DetailsLink {...link} />,
+          )}
         </li>
       ))}
     </ul>

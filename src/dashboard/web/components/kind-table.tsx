@@ -35,6 +35,7 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
     sort: sort(label),
   })
   const limitsOf = new Map(props.queues?.map(({ queue, limits }) => [queue, limits]))
+  const hasPaused = kinds.some(({ paused }) => paused.value > 0)
   const hasSuspended = kinds.some(({ suspended }) => suspended.value > 0)
   return (
     <Table
@@ -49,6 +50,9 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
         column('Running', 'n'),
         column('Retrying', 'n'),
         column('Scheduled', 'n'),
+        hasPaused
+          ? column('Paused', 'n', 'Jobs that called run.pause, or threw RateLimited')
+          : null,
         hasSuspended ? column('Suspended', 'n', 'Waiting workflows') : null,
         column('Dead', 'n'),
         column('Completed/min', 'n', 'Completed runs per minute'),
@@ -64,7 +68,7 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
         return (
           <Row
             key={`${kind.queue}\n${kind.kind}`}
-            {...{ kind, isPaused, hasSuspended }}
+            {...{ kind, isPaused, hasPaused, hasSuspended }}
             limits={limitsOf.get(kind.queue)}
             rows={isFirst ? rows : 0}
           />
@@ -84,12 +88,13 @@ interface RowProps {
   readonly kind: KindResponse
   readonly isPaused: boolean
   readonly limits: QueueResponse['limits']
+  readonly hasPaused: boolean
   readonly hasSuspended: boolean
   /** How many rows the queue cell spans; 0 if an earlier row has it. */
   readonly rows: number
 }
 
-function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
+function Row({ kind, isPaused, limits, hasPaused, hasSuspended, rows }: RowProps): VNode {
   const hasNoWorker = kind.due.value > 0 && kind.workers === 0 && !isPaused
   return (
     <tr class={rows > 0 ? 'first' : ''}>
@@ -122,6 +127,7 @@ function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
       <CountCell class="n w" of={kind.running} />
       <CountCell class="n w" of={kind.retrying} />
       <CountCell class="n w" of={kind.scheduled} />
+      {hasPaused ? <CountCell class="n w" of={kind.paused} /> : null}
       {hasSuspended ? <CountCell class="n w" of={kind.suspended} /> : null}
       <CountCell class="n w" of={kind.dead} />
       <CountCell class="n rate" of={Math.round(kind.perMinute.completed)} />

@@ -1,5 +1,4 @@
 import type { VNode } from 'preact'
-import { formatNumber } from '../../../core/numbers.ts'
 import type { CountResponse } from '../../api-types/values.ts'
 import { countText } from '../format/numbers.ts'
 import { capitalized } from '../format/states.ts'
@@ -18,10 +17,9 @@ export function Name({ children }: { children: string }): VNode {
 /** A number. Zeros are dimmed, so that other values stand out. */
 export function Count({ of }: { of: number | CountResponse }): VNode {
   const count = typeof of === 'number' ? { value: of, exact: true } : of
-  if (count.value === 0) return <span class="faint">0</span>
-  if (count.exact) return <>{formatNumber(count.value)}</>
-  const title = `There are more: counted up to ${formatNumber(count.value)}.`
-  return <span title={title}>{countText(count)}</span>
+  if (!count.exact)
+    return <span title="There may be more: not all were counted.">{countText(count)}</span>
+  return count.value === 0 ? <span class="faint">0</span> : <>{countText(count)}</>
 }
 
 /** A state: its glyph and its label. */

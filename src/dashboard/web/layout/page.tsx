@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
+import { PageFindings } from '../components/findings.tsx'
 import { Now, Moment } from '../components/time.tsx'
 import { isPaused } from '../store/use-query.ts'
 import type { Query } from '../store/use-query.ts'
@@ -62,6 +63,7 @@ export function Page({ title, query, parent, ...props }: PageLayoutProps): VNode
       </div>
       {description === null ? null : <p class="lead description">{description}</p>}
       <ErrorBanner query={query} />
+      {isMemberList || page === 'overview' || page === 'server' ? null : <PageFindings />}
       {props.children}
     </Now.Provider>
   )

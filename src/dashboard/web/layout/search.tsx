@@ -1,12 +1,40 @@
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
+import type { NamesResponse, OverviewResponse } from '../../api-types/overview.ts'
+import { clock } from '../clock.ts'
 import { Glyph } from '../components/glyph.tsx'
-import { queryState } from '../store/use-query.ts'
+import { fetchApi } from '../store/fetch-api.ts'
+import { OVERVIEW_PATH } from '../store/overview-path.ts'
+import { queryState, usePolling } from '../store/use-query.ts'
 import { navigate } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
 import { suggest } from './suggestions.ts'
-import type { Suggestion } from './suggestions.ts'
+import type { Names, Suggestion } from './suggestions.ts'
+
+const TYPING_PAUSE_MS = 150
+
+/** The names that may match. While the server is asked, they are those of the overview and of its last response. */
+function useNames(text: string): Names {
+  const { data } = usePolling<Names>({
+    key: `names ${text}`,
+    isEnabled: text !== '',
+    async load(_previous, signal) {
+      // The next keystroke aborts the signal, so the request is not sent.
+      await new Promise<void>((resolve) => clock.after(TYPING_PAUSE_MS, resolve))
+      const { data, at } = await fetchApi<NamesResponse>('names', { body: { text }, signal })
+      return { data: data?.names ?? [], at, refreshMs: 10_000 }
+    },
+  })
+  const last = useRef<Names>([])
+  last.current = data ?? last.current
+  const kinds = queryState<OverviewResponse>(OVERVIEW_PATH).data?.kinds ?? []
+  return [
+    ...kinds.map(({ kind }) => ({ type: 'kind', name: kind }) as const),
+    ...kinds.map(({ queue }) => ({ type: 'queue', name: queue }) as const),
+    ...last.current,
+  ]
+}
 
 /** Finds a job by its id, other items by name, and jobs by their key or input. */
 export function Search(): VNode {
@@ -15,7 +43,8 @@ export function Search(): VNode {
   const [isOpen, setOpen] = useState(false)
   const input = useRef<HTMLInputElement>(null)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  const found = isOpen ? suggest(text, queryState, seesPayloads) : []
+  const names = useNames(isOpen ? text.trim() : '')
+  const found = isOpen ? suggest(text, names, seesPayloads) : []
 
   function open(suggestion: Suggestion | undefined): void {
     if (suggestion === undefined) return

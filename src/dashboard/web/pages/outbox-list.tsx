@@ -1,20 +1,23 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import type {
   HaltedKeyResponse,
   LaggingKeyResponse,
   OutboxResponse,
   OutboxesResponse,
 } from '../../api-types/operations.ts'
+import { MAX_HALTED_KEYS } from '../../../core/counts.ts'
 import { messageLine } from '../../../core/query-errors.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
-import { Dialog, DialogActions } from '../components/dialog.tsx'
+import { ActionButton } from '../components/action-button.tsx'
+import { FormDialog } from '../components/dialog.tsx'
+import { showDialog } from '../components/dialog-host.tsx'
 import { KindTable } from '../components/kind-table.tsx'
 import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Since } from '../components/time.tsx'
-import { Count, Name, CountCell } from '../components/labels.tsx'
+import { Name, CountCell } from '../components/labels.tsx'
 import { Link, NameLink } from '../components/link.tsx'
+import { pluralize } from '../format/numbers.ts'
 import { useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
 import { retry, skipMessage } from './job/job-actions.ts'
@@ -25,6 +28,7 @@ export function OutboxesPage({ route }: PageProps): VNode {
   const query = useQuery<OutboxesResponse>(`outboxes${filter}`)
   const { data } = query
   const { halted = [], lagging = [], outboxes = [], kinds = [], isPartial = false } = data ?? {}
+  const pausedQueues = data?.pausedQueues ?? []
   const isEmpty = outboxes.length + halted.length + lagging.length === 0 && !isPartial
   return (
     <Page
@@ -32,6 +36,12 @@ export function OutboxesPage({ route }: PageProps): VNode {
       query={query}
       parent="Outboxes"
     >
+      {pausedQueues.map((queue) => (
+        <p key={queue} class="why">
+          The queue <NameLink page="queues" of={queue} /> is paused, so its messages are not
+          delivered.
+        </p>
+      ))}
       {data !== null && isEmpty ? (
         <EmptyPage title="No messages are waiting">
           All messages with a key are delivered. Messages without a key are plain jobs:{' '}
@@ -67,7 +77,7 @@ export function OutboxesPage({ route }: PageProps): VNode {
           </section>
           <section>
             <h2>Runs</h2>
-            <KindTable kinds={kinds} pausedQueues={[]} isLoading={data === null} />
+            <KindTable kinds={kinds} pausedQueues={pausedQueues} isLoading={data === null} />
           </section>
         </>
       )}
@@ -165,7 +175,6 @@ function Halted({
   isLoading: boolean
 }): VNode {
   const mayOperate = useMayOperate()
-  const [skipped, skip] = useState<HaltedKeyResponse | null>(null)
   return (
     <>
       <Table
@@ -186,10 +195,9 @@ function Halted({
             <KeyCells of={{ ...halt, since: halt.deadSince }} />
             {mayOperate ? (
               <td class="act">
-                <button
-                  type="button"
-                  onClick={() =>
-                    void retry({
+                <ActionButton
+                  send={() =>
+                    retry({
                       ...halt,
                       kind: 'The message',
                       queue: '',
@@ -199,8 +207,11 @@ function Halted({
                   }
                 >
                   Retry
-                </button>{' '}
-                <button type="button" onClick={() => skip(halt)}>
+                </ActionButton>{' '}
+                <button
+                  type="button"
+                  onClick={() => showDialog((close) => <Skip halt={halt} close={close} />)}
+                >
                   Skip
                 </button>
               </td>
@@ -208,27 +219,35 @@ function Halted({
           </tr>
         ))}
       </Table>
-      {skipped === null ? null : <Skip halt={skipped} close={() => skip(null)} />}
+      {of.length < MAX_HALTED_KEYS ? null : (
+        <p class="list-end dim">
+          These are the first {pluralize(MAX_HALTED_KEYS, 'halted key')}, by outbox and key.
+        </p>
+      )}
     </>
   )
 }
 
 /** This cannot be undone, so it needs a confirmation. */
 function Skip({ halt, close }: { halt: HaltedKeyResponse; close: () => void }): VNode {
-  const send = (): void => {
-    close()
-    void skipMessage(halt.outbox, halt.id)
-  }
+  const { outbox, key, id, waiting } = halt
   return (
-    <Dialog title="Skip the dead message" close={close}>
+    <FormDialog
+      title="Skip the dead message"
+      action="Skip the message"
+      submit={() => skipMessage(outbox, id)}
+      close={close}
+    >
       <p>
-        It will not be delivered. The <Count of={halt.waiting} /> behind it follow.
+        The message {id} of <Name>{outbox}</Name>
+        {key === null ? null : (
+          <>
+            {' '}
+            with the key <Name>{key}</Name>
+          </>
+        )}{' '}
+        will not be delivered. It blocks {pluralize(waiting, 'later message')}.
       </p>
-      <DialogActions close={close}>
-        <button type="button" class="main" onClick={send}>
-          Skip the message
-        </button>
-      </DialogActions>
-    </Dialog>
+    </FormDialog>
   )
 }

@@ -1,5 +1,6 @@
 import ms from 'ms'
 import type { Clock } from '../../../core/time/clock.ts'
+import { countText } from '../../../core/format/quantities.ts'
 import { isId } from '../../../core/id.ts'
 import { dateFrom, instantText } from '../../../core/time/instant-text.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
@@ -342,7 +343,7 @@ export function reasonText(reason: ExplainReason): string {
     case 'worker-full':
       return `all its workers are full: ${reason.running} of ${reason.cap} slots are taken`
     case 'behind':
-      return `${reason.ahead.exact ? '' : 'at least '}${reason.ahead.value} due jobs come first`
+      return `${countText(reason.ahead)} due jobs come first`
     case 'key-held':
       return `it waits until job ${reason.by} of the same key has ended`
     case 'key-halted':

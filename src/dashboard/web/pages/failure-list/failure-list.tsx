@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { MAX_FAILURE_GROUPS } from '../../../../core/counts.ts'
 import type {
   FailureResponse,
   FailuresResponse,
@@ -15,7 +16,6 @@ import { queryState, useQuery } from '../../store/use-query.ts'
 import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { FailureRow } from './failure-row.tsx'
-import { errorLine } from '../../format/errors.ts'
 
 const PERIODS = [
   ['15m', '15 minutes'],
@@ -35,8 +35,15 @@ export function FailuresPage({ route }: PageProps): VNode {
   const query = useQuery<FailuresResponse>(path)
   const [opened, open] = useState<string | null>(null)
   const { data } = query
-  const groups = data?.groups ?? []
+  // The error that a link has named comes first, and is open.
+  const linked = route.query.get('error')
+  const isLinked = ({ errorId }: FailureResponse): boolean => errorId === linked
+  const groups = (data?.groups ?? []).toSorted(
+    (one, other) => Number(isLinked(other)) - Number(isLinked(one)),
+  )
+  const isLinkedMissing = linked !== null && groups.length > 0 && !groups.some(isLinked)
   const period = PERIODS.find(([name]) => name === last)?.[1] ?? last
+  const ofKind = kind === '' ? '' : ` of ${kind}`
   const isEmpty = data !== null && groups.length === 0
   return (
     <Page title="Failures" query={query}>
@@ -51,9 +58,17 @@ export function FailuresPage({ route }: PageProps): VNode {
           />
         </div>
       </div>
-      {isEmpty ? (
+      {isLinkedMissing ? (
+        <p class="why">The error of the link is not among these failures.</p>
+      ) : null}
+      {isEmpty && data.isComplete ? (
         <EmptyPage title="No failures">
-          No run{kind === '' ? '' : ` of ${kind}`} failed in the last {period}.
+          No run{ofKind} failed in the last {period}.
+        </EmptyPage>
+      ) : isEmpty ? (
+        <EmptyPage title="Not searched that far">
+          Runs{ofKind} may have failed before <Moment at={data.until} />. Later failures were so
+          many that the search ended there.
         </EmptyPage>
       ) : (
         <Table
@@ -71,11 +86,12 @@ export function FailuresPage({ route }: PageProps): VNode {
           ]}
         >
           {groups.map((group, at) => {
-            const text = textOf(group)
             // Two groups may look the same after redaction.
-            const before = groups.slice(0, at).filter((each) => textOf(each) === text).length
-            const key = `${text} ${before}`
-            const isOpen = opened === null ? at === 0 : opened === key
+            const before = groups
+              .slice(0, at)
+              .filter((each) => each.errorId === group.errorId).length
+            const key = `${group.errorId} ${before}`
+            const isOpen = opened === null ? at === 0 && !isLinkedMissing : opened === key
             return (
               <FailureRow
                 key={key}
@@ -89,20 +105,19 @@ export function FailuresPage({ route }: PageProps): VNode {
           })}
         </Table>
       )}
-      {data === null || data.isComplete ? null : (
+      {groups.length < MAX_FAILURE_GROUPS ? null : (
+        <p class="list-end dim">These are the {MAX_FAILURE_GROUPS} most frequent errors.</p>
+      )}
+      {data === null || data.isComplete || isEmpty ? null : (
         <p class="list-end dim">
           <span>
-            Based on the newest failures, back to <Moment at={data.until} />. Older ones are not
-            included.
+            Based on the newest failures, back to <Moment at={data.until} />. Older ones may be
+            missing.
           </span>
         </p>
       )}
     </Page>
   )
-}
-
-function textOf({ kind, error }: FailureResponse): string {
-  return `${kind} ${errorLine(error)}`
 }
 
 function set(filter: { last: string; kind: string }): void {

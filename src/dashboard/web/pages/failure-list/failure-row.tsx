@@ -1,13 +1,12 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
-import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureResponse } from '../../../api-types/overview.ts'
-import { BulkDialog, showBulkDialog } from '../../components/bulk-dialog.tsx'
+import { showBulkDialog } from '../../components/bulk-dialog.tsx'
 import { Moment } from '../../components/time.tsx'
 import { TrendBars } from '../../components/trend.tsx'
 import { Name, CountCell } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
-import { useMayOperate } from '../../store/session.ts'
+import { session, useMayOperate } from '../../store/session.ts'
+import { useValue } from '../../store/value.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { ErrorFields } from '../../components/error-text.tsx'
 import { errorLine } from '../../format/errors.ts'
@@ -39,8 +38,8 @@ export function FailureRow({ group, isComplete, from, isOpen, toggle }: FailureR
             </span>
           </button>
         </td>
-        <td class="n b">{formatNumber(runs)}</td>
-        <CountCell class="n w" of={dead} />
+        <CountCell class="n b" of={{ value: runs, exact: isComplete }} />
+        <CountCell class="n w" of={{ value: dead, exact: isComplete }} />
         <td class="w">
           <Moment at={group.firstAt} />
         </td>
@@ -73,13 +72,12 @@ function Detail({
   from,
 }: FailureResponse & Pick<FailureRowProps, 'isComplete' | 'from'>): VNode {
   const mayOperate = useMayOperate()
+  const mayDelete = useValue(session)?.mayDelete === true
   const text = errorLine(error)
   const deadJobs = {
     selection: { filter: { state: ['dead'], kind: [kind], error, finishedAfter: from } },
     description: `Dead jobs of kind ${kind} with the error ${text}. Only those of the chosen period.`,
   } as const
-  // A copy, because the period moves with each refresh.
-  const [retried, setRetried] = useState<typeof deadJobs | null>(null)
   return (
     <>
       <pre class="wrap" tabIndex={0}>
@@ -96,7 +94,12 @@ function Detail({
         </span>
         {mayOperate && dead > 0 ? (
           <>
-            <button type="button" class="main" data-key="r" onClick={() => setRetried(deadJobs)}>
+            <button
+              type="button"
+              class="main"
+              data-key="r"
+              onClick={() => showBulkDialog({ ...deadJobs, verb: 'Retry' })}
+            >
               Retry {isComplete ? pluralize(dead, 'dead job') : 'all dead jobs with this error'}
             </button>
 
@@ -106,13 +109,15 @@ function Detail({
             >
               Acknowledge dead jobs
             </button>
-            <button
-              type="button"
-              class="danger"
-              onClick={() => showBulkDialog({ ...deadJobs, verb: 'Delete' })}
-            >
-              Delete dead jobs
-            </button>
+            {mayDelete ? (
+              <button
+                type="button"
+                class="danger"
+                onClick={() => showBulkDialog({ ...deadJobs, verb: 'Delete' })}
+              >
+                Delete dead jobs
+              </button>
+            ) : null}
           </>
         ) : null}
         {dead > 0 ? (
@@ -124,9 +129,6 @@ function Detail({
           Open an example
         </Link>
       </div>
-      {retried === null ? null : (
-        <BulkDialog verb="Retry" {...retried} close={() => setRetried(null)} />
-      )}
     </>
   )
 }

@@ -11,7 +11,7 @@ export function BlockedMessages({
 }: Pick<JobPageResponse, 'job' | 'explain'>): VNode | null {
   if (blocks === undefined) return null
   const { waiting, next } = blocks
-  const messages = `${waiting.exact ? '' : 'at least '}${pluralize(waiting.value, 'later message')}`
+  const messages = pluralize(waiting, 'later message')
   // A viewer who may not see the key cannot filter by it.
   const link =
     dedupKey === null ? (

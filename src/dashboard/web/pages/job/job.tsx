@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { shortMessage } from '../../format/errors.ts'
-import { formatNumber } from '../../../../core/numbers.ts'
+import { countText } from '../../../../core/format/quantities.ts'
 import type {
   DocumentResponse,
   JobDetailsResponse,
@@ -93,10 +93,10 @@ function JobContent({
     <>
       <p class="why">
         <Sentence text={explainJob({ job, explain, hook }, now, steps.items)} />{' '}
-        {kind !== null && kind.sameError > 1 && isFailing ? (
+        {kind?.error !== undefined && kind.sameError > 1 && isFailing ? (
           <>
-            <Link page="failures" query={{ kind: job.kind }}>
-              {formatNumber(kind.sameError)} runs of this kind
+            <Link page="failures" query={{ kind: job.kind, error: kind.error.id }}>
+              {countText({ value: kind.sameError, exact: kind.error.exact })} runs of this kind
             </Link>{' '}
             had the same error in the last hour.
           </>

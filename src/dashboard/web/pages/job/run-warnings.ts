@@ -31,9 +31,12 @@ function lostRunsText({ job, journal }: Facts): string {
   const lost = journal.items.filter(isLost)
   const [last] = lost
   if (last === undefined) return ''
-  const count = `${journal.next === null ? '' : 'At least '}${pluralize(lost.length, 'run')}`
+  const count = pluralize({ value: lost.length, exact: journal.next === null }, 'run')
   const where = (entry: EntryResponse): string => `worker ${entry.worker ?? job.worker}`
-  const opening = lost.length === 1 ? `${count} was lost, in` : `${count} were lost, the last in`
+  const opening =
+    lost.length === 1 && journal.next === null
+      ? `${count} was lost, in`
+      : `${count} were lost, the last in`
   // A worker reports its stall only afterwards, so the last run may not have the cause yet.
   const blocked = lost.find(({ wasBlocked }) => wasBlocked === true)
   const cause =

@@ -23,7 +23,7 @@ export function stepText(step: StepResponse, now: number, hasEnded: boolean): St
   const lengths = failedAttempts.flatMap(({ startedAt, finishedAt }) =>
     startedAt === null ? [] : Date.parse(finishedAt) - Date.parse(startedAt),
   )
-  const text = `${base.text}; ${isFull ? 'at least ' : ''}${pluralize(count, 'failed attempt')}`
+  const text = `${base.text}; ${pluralize({ value: count, exact: !isFull }, 'failed attempt')}`
   if (isFull || lengths.length < count) return { ...base, text }
   return { ...base, text: `${text} took ${durationText(lengths.reduce((sum, ms) => sum + ms))}` }
 }

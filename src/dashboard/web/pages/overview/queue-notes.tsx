@@ -4,7 +4,7 @@ import { Glyph } from '../../components/glyph.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { distanceText } from '../../format/duration.ts'
 import { countText, pluralize } from '../../format/numbers.ts'
-import { hasUnreportedWait, isHeld } from './queue-status.ts'
+import { hasUnreportedWait, isHeld, waitsFor } from './queue-status.ts'
 import type { QueueFacts } from './queue-status.ts'
 
 const MAX_NAMES = 5
@@ -14,11 +14,13 @@ const MAX_WAITS = 3
 export function QueueNotes({ of }: { of: readonly QueueFacts[] }): VNode | null {
   const paused = of.filter(({ isPaused }) => isPaused)
   const held = of.filter(isHeld)
+  const partly = of.filter((queue) => waitsFor(queue, 'group-paused'))
   const waiting = of.filter(hasUnreportedWait).toSorted((one, other) => other.waitMs - one.waitMs)
-  if (paused.length + held.length + waiting.length === 0) return null
+  if (paused.length + partly.length + held.length + waiting.length === 0) return null
   return (
     <div class="card stopped-queues">
       <Queues of={paused} state="paused" />
+      <Queues of={partly} state="paused for some groups" />
       <Queues of={held} state="on hold" />
       {waiting.slice(0, MAX_WAITS).map((queue) => (
         <LongWait key={queue.queue} of={queue} />

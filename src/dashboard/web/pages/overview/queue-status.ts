@@ -3,6 +3,8 @@ import type {
   KindResponse,
   OverviewResponse,
   QueueSummaryResponse,
+  WaitReason,
+  WaitResponse,
 } from '../../../api-types/overview.ts'
 import type { LimitStatusResponse } from '../../../api-types/values.ts'
 import type { GlyphName } from '../../format/states.ts'
@@ -11,6 +13,8 @@ import type { GlyphName } from '../../format/states.ts'
 export interface QueueFacts {
   readonly queue: string
   readonly kinds: readonly KindResponse[]
+  /** The most common reason comes first. */
+  readonly waits: readonly WaitResponse[]
   readonly summary: QueueSummaryResponse | undefined
   readonly limits: LimitStatusResponse | undefined
   readonly isPaused: boolean
@@ -22,16 +26,18 @@ export interface QueueFacts {
 export function queuesOf(overview: OverviewResponse | null): readonly QueueFacts[] {
   if (overview === null) return []
   const kindsOf = groupBy(overview.kinds, ({ queue }) => queue)
+  const waitsOf = groupBy(overview.waits, ({ queue }) => queue)
   const summaries = new Map(overview.queues?.map((each) => [each.queue, each]))
   const limits = new Map(overview.limitedQueues.map((each) => [each.queue, each.limits]))
   const paused = new Set(overview.pausedQueues)
   const held = [...limits].flatMap(([queue, { heldUntil }]) => (heldUntil === null ? [] : queue))
-  return [...new Set([...paused, ...held, ...kindsOf.keys()])].map((queue) => {
+  return [...new Set([...paused, ...held, ...kindsOf.keys(), ...waitsOf.keys()])].map((queue) => {
     const kinds = kindsOf.get(queue) ?? []
     const [oldestDueAt] = kinds.flatMap((kind) => kind.oldestDueAt ?? []).toSorted()
     return {
       queue,
       kinds,
+      waits: (waitsOf.get(queue) ?? []).toSorted((one, other) => other.jobs.value - one.jobs.value),
       summary: summaries.get(queue),
       limits: limits.get(queue),
       isPaused: paused.has(queue),
@@ -43,6 +49,10 @@ export function queuesOf(overview: OverviewResponse | null): readonly QueueFacts
 
 export function isHeld({ limits }: QueueFacts): boolean {
   return limits !== undefined && limits.heldUntil !== null
+}
+
+export function waitsFor({ waits }: QueueFacts, reason: WaitReason): boolean {
+  return waits.some((each) => each.reason === reason)
 }
 
 const LONG_WAIT_MS = 300_000
@@ -90,22 +100,22 @@ const FINDING_LABELS: Readonly<Record<string, string>> = {
   'workflow-stuck': 'Workflow stuck',
 }
 
-const isUnhandled = ({ due, workers }: KindResponse): boolean => due.value > 0 && workers === 0
-
 export function statusOf(queue: QueueFacts): Status {
-  const { kinds, summary, isPaused, waitMs } = queue
+  const { kinds, waits, summary, isPaused, waitMs } = queue
   const finding = summary?.finding
   const tone = finding?.level === 'error' ? 'dead' : 'retrying'
   if (isPaused) return { label: 'Paused', glyph: 'paused', tone }
   if (isHeld(queue) && finding?.rule !== 'provider-down')
     return { label: 'On hold', glyph: 'scheduled', tone }
-  if (kinds.some(isUnhandled)) {
+  if (waitsFor(queue, 'no-worker')) {
     const label = kinds.every(({ workers }) => workers === 0) ? 'No worker' : 'Unhandled kind'
     return { label, glyph: 'warn', tone: 'dead' }
   }
   if (finding?.isCause === true) return { label: 'Occupies slots', glyph: 'warn', tone }
   if (finding !== undefined)
     return { label: FINDING_LABELS[finding.rule] ?? 'Needs attention', glyph: 'warn', tone }
+  if (waitsFor(queue, 'group-paused')) return { label: 'Group paused', glyph: 'paused', tone }
+  if (waitsFor(queue, 'group-held')) return { label: 'Group on hold', glyph: 'scheduled', tone }
   if (isAtLimit(queue)) return { label: 'At its limit', glyph: 'scheduled', tone: 'running' }
   // One finding covers all the queues that wait for the same full workers.
   if (waitMs > 60_000) return { label: 'Waiting', glyph: 'due', tone: '' }
@@ -114,11 +124,7 @@ export function statusOf(queue: QueueFacts): Status {
   // These are not green: no run has completed lately.
   if (kinds.some(({ running }) => running > 0))
     return { label: 'Running', glyph: 'running', tone: 'running' }
-  return {
-    label: kinds.some(({ due }) => due.value > 0) ? 'Waiting' : 'Idle',
-    glyph: 'due',
-    tone: '',
-  }
+  return { label: waits.length > 0 ? 'Waiting' : 'Idle', glyph: 'due', tone: '' }
 }
 
 /** The queues with the lowest ranks are shown if there are too many. */
@@ -128,7 +134,7 @@ export function rankOf(queue: QueueFacts): number {
     tone === 'dead',
     tone === 'retrying',
     (queue.summary?.unusualKinds.length ?? 0) > 0,
-    isAtLimit(queue) || label === 'Waiting',
+    isAtLimit(queue) || (label === 'Waiting' && queue.oldestDueAt !== undefined),
     label !== 'Idle',
     true,
   ].indexOf(true)

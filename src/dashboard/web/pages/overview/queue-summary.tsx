@@ -13,6 +13,7 @@ import { Since } from '../../components/time.tsx'
 import { sumCounts } from '../../format/numbers.ts'
 import { isAtLimit, rankOf, statusOf } from './queue-status.ts'
 import type { QueueFacts } from './queue-status.ts'
+import { QueueWaits } from './queue-waits.tsx'
 
 const MAX_QUEUES = 12
 const MAX_KINDS = 2
@@ -25,6 +26,7 @@ const COLUMNS: readonly Column[] = [
   { label: 'Kinds' },
   { label: 'Due', className: 'n' },
   { label: 'Oldest', className: 'n', title: 'How long the oldest due job has waited' },
+  { label: 'Not due', className: 'n', title: 'Unfinished jobs that are neither due nor running' },
   { label: 'Running', className: 'n' },
   { label: 'Dead', className: 'n' },
   { label: 'Completed/min', className: 'n' },
@@ -61,7 +63,11 @@ export function QueueSummary({ of }: { of: readonly QueueFacts[] | null }): VNod
 }
 
 function QueueRow({ of }: { of: QueueFacts }): VNode {
-  const { queue, kinds, limits, summary, oldestDueAt } = of
+  const { queue, kinds, waits, limits, summary, oldestDueAt } = of
+  const notDue = [
+    ...kinds.flatMap((kind) => [kind.retrying, kind.scheduled, kind.paused, kind.suspended]),
+    ...waits.flatMap(({ reason, jobs }) => (reason === 'expired' ? jobs : [])),
+  ]
   const { label, glyph, tone } = statusOf(of)
   // The estimate assumes that the runs complete.
   const drainTime = isAtLimit(of) && tone !== 'dead' ? summary?.drainTime : undefined
@@ -80,6 +86,7 @@ function QueueRow({ of }: { of: QueueFacts }): VNode {
             {drainText(drainTime)}
           </div>
         )}
+        <QueueWaits of={waits} />
       </td>
       <td class="kind-links">
         {kinds.slice(0, MAX_KINDS).map(({ kind }) => (
@@ -89,6 +96,7 @@ function QueueRow({ of }: { of: QueueFacts }): VNode {
       </td>
       <CountCell class="n backlog" of={sumCounts(kinds.map(({ due }) => due))} />
       <td class="n w dim">{oldestDueAt === undefined ? null : <Since at={oldestDueAt} />}</td>
+      <CountCell class="n w" of={sumCounts(notDue)} />
       <CountCell class="n w" of={sum(kinds.map(({ running }) => running))} />
       <CountCell class="n w" of={sumCounts(kinds.map(({ dead }) => dead))} />
       <CountCell
@@ -108,7 +116,7 @@ function UnusualKinds({ of: { queue, kinds, summary } }: { of: QueueFacts }): VN
       {summary.unusualKinds.map((each) => (
         <tr key={each.kind} class="unusual-kind">
           <td class="w" colSpan={2} />
-          <th scope="row" colSpan={6}>
+          <th scope="row" colSpan={7}>
             of which <NameLink page="jobs" query={{ kind: each.kind, queue }} name={each.kind} />
           </th>
           <TrendCells of={each} />

@@ -1,17 +1,19 @@
 import type { ComponentChildren, VNode } from 'preact'
-import { formatNumber } from '../../../../core/numbers.ts'
 import type { OverviewResponse } from '../../../api-types/overview.ts'
 import type { CountResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
-import { countText, pluralize } from '../../format/numbers.ts'
+import { countText, pluralize, sumCounts } from '../../format/numbers.ts'
 import { capitalized } from '../../format/states.ts'
 import type { JobStatus } from '../../format/states.ts'
 
-/** Job counts by state, each linked to its jobs. `suspended` is shown only while workflows are waiting. */
+/** Job counts by state, each linked to its jobs. `suspended` and `expired` are shown only if there may be such jobs. */
 export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
   const total = of?.total
+  const expired = sumCounts(
+    of?.waits.flatMap(({ reason, jobs }) => (reason === 'expired' ? jobs : [])) ?? [],
+  )
   return (
     <dl class="sum">
       <StateCount name="due" count={total?.due}>
@@ -19,6 +21,8 @@ export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
           <>
             oldest <Since at={total.oldestDueAt} />
           </>
+        ) : total?.due.value ? (
+          'in paused or held groups'
         ) : (
           'none waiting'
         )}
@@ -47,16 +51,29 @@ export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
       <StateCount name="paused" count={total?.paused}>
         by their handlers
       </StateCount>
-      {total === undefined || total.suspended.value === 0 ? null : (
+      {total === undefined || isNone(total.suspended) ? null : (
         <StateCount name="suspended" count={total.suspended}>
           waiting workflows
         </StateCount>
+      )}
+      {isNone(expired) ? null : (
+        <div>
+          <dt>
+            <Glyph name="warn" /> Expired
+          </dt>
+          <dd class="v">{countText(expired)}</dd>
+          <dd class="x">not marked as dead yet</dd>
+        </div>
       )}
       <StateCount name="dead" count={total?.dead}>
         {of === null ? '' : <DeadText {...of} />}
       </StateCount>
     </dl>
   )
+}
+
+function isNone({ value, exact }: CountResponse): boolean {
+  return value === 0 && exact
 }
 
 function WorkersText({ workers: { alive, slots }, lastWorker }: OverviewResponse): VNode {
@@ -97,7 +114,7 @@ function StateCount({ name, count, children }: StateCountProps): VNode {
           '\u00A0'
         ) : (
           <Link page="jobs" query={{ state: name }}>
-            {typeof count === 'number' ? formatNumber(count) : countText(count)}
+            {countText(count)}
           </Link>
         )}
       </dd>

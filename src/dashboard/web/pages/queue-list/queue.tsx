@@ -8,16 +8,13 @@ import type {
   WorkersResponse,
   DecisionsResponse,
 } from '../../../api-types/operations.ts'
-import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import { Charts } from '../../components/charts/charts.tsx'
-import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty, Table } from '../../components/table.tsx'
 import { Moment, Since } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
-import { OVERVIEW_PATH } from '../../store/overview-path.ts'
 import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { session, useMayOperate } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
@@ -38,11 +35,7 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
   const query = useQuery<QueuesResponse>('queues')
   const path = `queues/next?queue=${encodeURIComponent(queue)}`
   const next = useQuery<NextJobsResponse>(path)
-  const overview = useQuery<OverviewResponse>(OVERVIEW_PATH, 5_000)
   const { data } = query
-  const findings = (overview.data?.attention ?? []).filter(
-    ({ page }) => page.name === 'queues' && page.of === queue,
-  )
   const settings = data?.queues.find((one) => one.queue === queue)
   const kinds = (data?.kinds ?? []).filter((one) => one.queue === queue)
   const isPaused = settings !== undefined && settings.pausedSince !== null
@@ -65,7 +58,6 @@ export function QueuePage({ queue, group }: { queue: string; group: string }): V
         </p>
       ) : null}
       {limits?.isWaiting ? <Backlog queue={queue} /> : null}
-      {findings.length === 0 ? null : <Findings of={findings} here="queues" />}
       {data === null ? null : <Actions queue={queue} settings={settings} isPaused={isPaused} />}
       <section>
         <KindTable

@@ -67,7 +67,7 @@ function rowsOf(stream: StreamResponse): readonly VNode[] {
           No consumer
         </td>
       ) : (
-        <ConsumerCells {...consumer} />
+        <ConsumerCells {...consumer} exact={stream.waiting.exact} />
       )}
     </tr>
   ))
@@ -95,7 +95,13 @@ function StreamCells({ stream, rows }: { stream: StreamResponse; rows: number })
   )
 }
 
-function ConsumerCells({ as, offset, lag, holder }: ConsumerResponse): VNode {
+function ConsumerCells({
+  as,
+  offset,
+  lag,
+  holder,
+  exact,
+}: ConsumerResponse & { readonly exact: boolean }): VNode {
   const isStopped = holder === null && lag > 0
   return (
     <>
@@ -105,7 +111,7 @@ function ConsumerCells({ as, offset, lag, holder }: ConsumerResponse): VNode {
       </td>
       <td class="n w">{formatNumber(offset)}</td>
       <td class={`n behind ${isStopped ? 'dead b' : ''}`}>
-        <Count of={lag} />
+        <Count of={{ value: lag, exact }} />
       </td>
       <td class="w">
         {holder === null ? <span class="faint">no process</span> : <Name>{holder}</Name>}

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { MAX_LISTED_WORKERS } from '../../../../core/counts.ts'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type { WorkerResponse, WorkersResponse } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
@@ -81,6 +82,12 @@ export function WorkersPage({ route }: PageProps): VNode {
       )}
       {section('Lost', lost)}
       {section('Stopped', stopped)}
+      {all.length < MAX_LISTED_WORKERS ? null : (
+        <p class="list-end dim">
+          Only {pluralize(MAX_LISTED_WORKERS, 'worker')} are listed, counted and searched: live ones
+          first, then those seen last.
+        </p>
+      )}
     </Page>
   )
 }
