@@ -1,3 +1,4 @@
+import { MAX_FAILURE_GROUPS } from '../../core/counts.ts'
 import { hideQueryValuesInStack } from '../../core/query-errors.ts'
 import { isWithoutMessage } from '../../core/contracts/without-message.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
@@ -65,7 +66,7 @@ export interface Failures {
 
 const DEFAULT_PERIOD_MS = 3_600_000
 const MAX_SCANNED_FAILURES = 5_000
-const MAX_GROUPS = 100
+const MAX_SEARCHED_FAILURES = 50_000
 
 export async function readFailures(
   options: FailuresOptions,
@@ -82,7 +83,8 @@ export async function readFailures(
     by_cause: checkBoolean('byCause', options.byCause ?? false),
     without_message: withoutMessage,
     bound: MAX_SCANNED_FAILURES,
-    most: MAX_GROUPS,
+    searched: options.kind === undefined ? MAX_SCANNED_FAILURES : MAX_SEARCHED_FAILURES,
+    most: MAX_FAILURE_GROUPS,
   })
   const readUntil = rows[0]?.read_until ?? null
   return {

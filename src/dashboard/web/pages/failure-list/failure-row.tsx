@@ -1,5 +1,4 @@
 import type { VNode } from 'preact'
-import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureResponse } from '../../../api-types/overview.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
 import { Moment } from '../../components/time.tsx'
@@ -38,8 +37,8 @@ export function FailureRow({ group, isComplete, from, isOpen, toggle }: FailureR
             </span>
           </button>
         </td>
-        <td class="n b">{formatNumber(runs)}</td>
-        <CountCell class="n w" of={dead} />
+        <CountCell class="n b" of={{ value: runs, exact: isComplete }} />
+        <CountCell class="n w" of={{ value: dead, exact: isComplete }} />
         <td class="w">
           <Moment at={group.firstAt} />
         </td>

@@ -8,18 +8,15 @@ import type {
   WorkersResponse,
   DecisionsResponse,
 } from '../../../api-types/operations.ts'
-import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import { ActionButton } from '../../components/action-button.tsx'
 import { showDialog } from '../../components/dialog-host.tsx'
 import { Charts } from '../../components/charts/charts.tsx'
-import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty, EmptyPage, Table } from '../../components/table.tsx'
 import { Moment, Since } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
-import { OVERVIEW_PATH } from '../../store/overview-path.ts'
 import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { session, useMayOperate } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
@@ -63,11 +60,7 @@ function QueueDetails({ queue, group, isKnown }: QueueProps & { isKnown: boolean
   const query = useQuery<QueuesResponse>('queues')
   const path = `queues/next?queue=${encodeURIComponent(queue)}`
   const next = useQuery<NextJobsResponse>(path)
-  const overview = useQuery<OverviewResponse>(OVERVIEW_PATH, 5_000)
   const { data } = query
-  const findings = (overview.data?.attention ?? []).filter(
-    ({ page }) => page.name === 'queues' && page.of === queue,
-  )
   const settings = data?.queues.find((one) => one.queue === queue)
   const kinds = (data?.kinds ?? []).filter((one) => one.queue === queue)
   const isPaused = settings !== undefined && settings.pausedSince !== null
@@ -91,7 +84,6 @@ function QueueDetails({ queue, group, isKnown }: QueueProps & { isKnown: boolean
         </p>
       ) : null}
       {limits?.isWaiting ? <Backlog queue={queue} /> : null}
-      {findings.length === 0 ? null : <Findings of={findings} here="queues" />}
       {hasActions ? <Actions queue={queue} settings={settings} /> : null}
       <section>
         <KindTable
