@@ -47,8 +47,8 @@ export function requestFields(
   if (verb === 'Cancel') return { force }
   if (verb === 'Reschedule') return at === null ? null : { at: new Date(at).toISOString() }
   if (verb === 'Delete') return { descendants: input.descendants }
-  const name = signalName(input, count)
-  if (name.trim() === '' || validateOptionalJson(data) !== null) return null
+  const name = signalName(input, count).trim()
+  if (name === '' || validateOptionalJson(data) !== null) return null
   return { name, signalId, ...filledFields({ data }) }
 }
 
@@ -157,7 +157,7 @@ function SignalFields({ count, input, set }: BulkFieldsProps): VNode {
       <p class="dim">A signal cannot be undone. Every job gets the same name and data.</p>
       <TextField label="Name" value={name} suggestions={awaited} set={(name) => set({ name })} />
       <p role="status" class="retrying">
-        {awaited.length === 0 || awaited.includes(name)
+        {awaited.length === 0 || awaited.includes(name.trim())
           ? null
           : `The first jobs wait for: ${awaited.slice(0, 5).join(', ')}`}
       </p>

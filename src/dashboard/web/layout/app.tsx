@@ -16,7 +16,7 @@ import { StreamsPage } from '../pages/stream-list/stream-list.tsx'
 import { WorkersPage } from '../pages/worker-list/worker-list.tsx'
 import { isMemberList } from '../store/member.ts'
 import { route, scrollPositions } from '../store/route.ts'
-import { sessionError } from '../store/session.ts'
+import { useSessionPolling } from '../store/session.ts'
 import { theme } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { DroppedFilters } from './dropped-filters.tsx'
@@ -45,7 +45,7 @@ const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
 
 export function App(): VNode {
   const current = useValue(route)
-  const error = useValue(sessionError)
+  const error = useSessionPolling()
   const chosen = useValue(theme)
   useLayoutEffect(() => {
     document.documentElement.dataset['theme'] = chosen

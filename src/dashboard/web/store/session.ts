@@ -1,26 +1,26 @@
 import type { SessionResponse } from '../../api-types/overview.ts'
-import { clock } from '../clock.ts'
 import { fetchApi } from './fetch-api.ts'
-import { ApiError } from './api-error.ts'
+import type { ApiError } from './api-error.ts'
+import { usePolling } from './use-query.ts'
 import { createValue, useValue } from './value.ts'
 import type { Value } from './value.ts'
 
 /** The current viewer and their permissions. The page shows no actions until it has loaded. */
 export const session: Value<SessionResponse | null> = createValue<SessionResponse | null>(null)
-export const sessionError: Value<ApiError | null> = createValue<ApiError | null>(null)
 
-const RETRY_DELAY_MS = 5_000
+const REFRESH_MS = 60_000
 
-export async function loadSession(): Promise<void> {
-  try {
-    const { data } = await fetchApi<SessionResponse>('session')
-    session.set(data)
-    sessionError.set(null)
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error
-    sessionError.set(error)
-    if (error.kind === 'failed') clock.after(RETRY_DELAY_MS, () => void loadSession())
-  }
+/** Keeps `session` current, because a viewer's level can change. Returns the error while there is no session. */
+export function useSessionPolling(): ApiError | null {
+  const { data, error } = usePolling<SessionResponse | null>({
+    key: 'session',
+    async load(_previous, signal) {
+      const result = await fetchApi<SessionResponse>('session', { signal })
+      session.set(result.data)
+      return { ...result, refreshMs: REFRESH_MS }
+    },
+  })
+  return data === null ? error : null
 }
 
 export function useMayOperate(): boolean {
