@@ -137,7 +137,7 @@ test('entries without values are listed, and declared limits are recognised', SL
     (now(), 'set-queue', 'sync', 'declared limits: concurrency 5', 1), (now(), 'set-queue', 'sync', 'slow', 1)`)
   await t.mill.queues.limit('sync', { concurrency: 1 }, { why: 'declared limits: too high' })
   expect((await boardOf(t.mill).get('api/decisions')).json).toMatchObject({
-    decisions: [{ detail: 'limits-set' }, { detail: 'limits-set' }, { detail: 'limits-declared' }],
+    decisions: [{ detail: 'limits-set' }, { detail: 'limits-set' }, { isDeclared: true }],
   })
 })
 

@@ -99,5 +99,10 @@ test('a kind is forgotten with its limits, but only when no worker declares it',
   expect(await t.mill.kinds.list()).toEqual([])
   expect(await limitsOf(t.mill)).toEqual({})
   const { items } = await t.mill.decisions.list().page()
-  expect(items[0]).toMatchObject({ name: 'api', detail: 'limits-declared', by: 'ada' })
+  expect(items[0]).toMatchObject({
+    name: 'api',
+    detail: 'limits-removed',
+    isDeclared: true,
+    by: 'ada',
+  })
 })

@@ -120,8 +120,10 @@ export interface AuditEntryResponse {
   readonly at: Time
   /** Such as `pause-queue` or `remove-jobs`. Later releases may add types. */
   readonly what: string
-  /** `limits-set`, `limits-removed`, `limits-declared` or `hold-ended`, if `what` alone does not say that. */
+  /** `limits-set`, `limits-removed` or `hold-ended`, if `what` alone does not say that. */
   readonly detail?: string
+  /** The limits that kinds declare have changed, and not an override. */
+  readonly isDeclared?: true
   /** The old and new values, where they are recorded. */
   readonly before?: object
   readonly after?: object

@@ -94,8 +94,10 @@ export interface DecisionResponse {
   readonly at: Time
   /** `resume-queue` also ends a hold. `set-queue` changes defaults or limits. */
   readonly what: 'pause-queue' | 'resume-queue' | 'set-queue'
-  /** `limits-set`, `limits-removed`, `limits-declared` or `hold-ended`, if it is one of these. */
+  /** `limits-set`, `limits-removed` or `hold-ended`, if it is one of these. */
   readonly detail?: string
+  /** The limits that kinds declare have changed, and not an override. */
+  readonly isDeclared?: true
   /** The old and new limits or defaults. */
   readonly before?: object
   readonly after?: object

@@ -184,6 +184,7 @@ async function readDecisions(
             at: at.toISOString(),
             what,
             ...(detail && { detail }),
+            ...(decision.isDeclared && { isDeclared: true }),
             ...(before && after && { before, after }),
             ...groupField(decision, seesPayloads),
             by,

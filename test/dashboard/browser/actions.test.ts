@@ -338,7 +338,7 @@ test.each([360, 1280])(
       [
         [list, ['Enqueue a job'], 'workers declare'],
         [list, ['Select all matching jobs', 'Signal'], 'Signal 1 job'],
-        [list, ['Delete'], 'Delete 1 job'],
+        [list, ['Select all matching jobs', 'Delete'], 'Delete 1 job'],
         [`/schedules/${encoded}`, ['Remove'], 'now 0 jobs'],
         [`/schedules/${encoded}`, ['Pause'], 'Pause schedule'],
         ['/queues', ['Pause all queues'], 'will wait'],

@@ -29,7 +29,7 @@ test('a dead workflow is shown, listed and retried under the error of its step',
     .first()
     .waitFor()
   await table.locator('a[href*="state=dead"]').click()
-  await page.getByText(/^StepFailedError/).waitFor()
+  await page.getByText(/^code STEP_FAILED StepFailedError/).waitFor()
   await page.goBack()
   await page.getByRole('button', { name: 'Retry 1 dead job' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Retry 1 job' }).click()

@@ -28,24 +28,27 @@ export const DECISION_TYPES: ReadonlyMap<string, readonly [verb: string, noun: s
 const DETAILS: ReadonlyMap<string, string> = new Map([
   ['limits-set', 'overrode the limits of'],
   ['limits-removed', 'removed the limit override of'],
-  ['limits-declared', 'changed the declared limits of'],
   ['hold-ended', 'ended the hold of'],
 ])
 
-export function decisionVerb(what: string, detail = ''): string {
+export function decisionVerb(
+  what: string,
+  { detail = '', isDeclared }: Pick<AuditEntryResponse, 'detail' | 'isDeclared'>,
+): string {
+  if (isDeclared) return 'changed the declared limits of'
   return DETAILS.get(detail) ?? DECISION_TYPES.get(what)?.[0] ?? what
 }
 
 /** `paused the queue mail`, `deleted 3 jobs of kind invoice` */
 export function DecisionText({
   what,
-  detail,
   name,
   group,
   jobId,
   count,
+  ...details
 }: AuditEntryResponse): VNode {
-  const verb = decisionVerb(what, detail)
+  const verb = decisionVerb(what, details)
   const noun = DECISION_TYPES.get(what)?.[1] ?? ''
   const named = <bdi class="b">{name}</bdi>
   const job = (text: string): VNode =>

@@ -82,11 +82,12 @@ export interface DecisionRecord {
   readonly at: Date
   readonly what: DecisionWhat
   /**
-   * What `set-queue` did to the override of limits, or `limits-declared` if the limits that kinds
-   * declare have changed. `hold-ended` if `resume-queue` only ended a hold. Later releases may add
-   * values.
+   * What `set-queue` did to the limits, or `hold-ended` if `resume-queue` only ended a hold. Later
+   * releases may add values.
    */
-  readonly detail?: 'limits-set' | 'limits-removed' | 'limits-declared' | 'hold-ended'
+  readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
+  /** The limits that kinds declare have changed, and not an override. */
+  readonly isDeclared?: true
   /** The previous limits or defaults, the holder of a released lock, or a removed schedule's times. */
   readonly before?: Readonly<Record<string, unknown>>
   /** The new limits or defaults, or the `after` that was passed to `record`. */
@@ -242,13 +243,19 @@ function valuesOf({ of, ...values }: StoredChange): Pick<DecisionRecord, 'before
   return { before: { ...limitsFrom(before) }, after: { ...limitsFrom(after) } }
 }
 
-function detailOf(row: DecisionRow, { of }: StoredChange): Pick<DecisionRecord, 'detail'> {
+function detailOf(
+  row: DecisionRow,
+  { of }: StoredChange,
+): Pick<DecisionRecord, 'detail' | 'isDeclared'> {
   const { what, why, job_count: count } = row
   if (what === 'resume-queue' && count === 0) return { detail: 'hold-ended' }
   if (what !== 'set-queue' || count === null) return {}
-  if (of === 'declared' || (of === undefined && why?.startsWith(DECLARED_LIMITS) === true))
-    return { detail: 'limits-declared' }
-  return { detail: count === 0 ? 'limits-removed' : 'limits-set' }
+  const isDeclared =
+    of === undefined ? why?.startsWith(DECLARED_LIMITS) === true : of === 'declared'
+  return {
+    detail: count === 0 ? 'limits-removed' : 'limits-set',
+    ...(isDeclared && { isDeclared }),
+  }
 }
 
 function isKey(key: string): boolean {

@@ -292,7 +292,7 @@ function Decisions({ queue }: { queue: string }): VNode | null {
               <Moment at={at} />
             </dt>
             <dd>
-              <bdi>{by ?? 'Someone'}</bdi> {decisionVerb(what, values.detail)}{' '}
+              <bdi>{by ?? 'Someone'}</bdi> {decisionVerb(what, values)}{' '}
               {group === undefined ? 'the queue' : <GroupText group={group} />}
               {why === null ? null : (
                 <>
