@@ -32,6 +32,35 @@ test('workers claim no jobs of a paused queue until it is resumed', async () => 
   expect(started).toEqual(['free', 'held'])
 })
 
+test('changes that are not awaited apply in the order of their calls', async () => {
+  await using t = await setup()
+  const { queues } = t.mill
+  await Promise.all([
+    queues.pause('mail'),
+    queues.resume('mail'),
+    ...[1, 2, 3].map((concurrency) => queues.limit('mail', { concurrency })),
+  ])
+  expect(await queues.list()).toMatchObject([
+    { queue: 'mail', paused: false, limits: { override: { concurrency: 3 } } },
+  ])
+})
+
+test('a change that the database keeps ignoring fails, and later ones still run', async () => {
+  await using t = await setup()
+  const { mill, sql, schema } = t
+  await mill.queues.pause('mail')
+  await sql.query(
+    `create function ${schema}.ignore() returns trigger language plpgsql as 'begin return null; end'`,
+  )
+  await sql.query(
+    `create trigger ignore before update on ${schema}.queues for each row execute function ${schema}.ignore()`,
+  )
+  const resumed = mill.queues.resume('mail')
+  const limited = mill.queues.limit('mail', { concurrency: 1 })
+  await expect(resumed).rejects.toThrow('queues.resume() had no effect')
+  await limited
+})
+
 test('active runs continue when their queue is paused', async () => {
   await using t = await setup()
   const { mill } = t
