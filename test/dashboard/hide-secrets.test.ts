@@ -113,6 +113,7 @@ const JWT = 'eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln'
 test.each<readonly [text: string, shown: string]>([
   ['x-api-key: madeup\naccept: text/html', 'x-api-key: hidden\naccept: text/html'],
   ['Authorization: Token madeup got 401', 'Authorization: Token hidden got 401'],
+  ['TokenError: token=madeup', 'TokenError: token=hidden'],
   ['authorization: madeup123', 'authorization: hidden'],
   ['Authorization: Digest username="a", response="b"\nx', 'Authorization: Digest hidden\nx'],
   ['Cookie: sid=madeup; theme=dark\nHost: a', 'Cookie: hidden\nHost: a'],
@@ -150,6 +151,10 @@ test.each([
   'POST http://auth:8080/login failed',
   'The Basic plan has ended',
   '    at refreshToken (/app/src/token.ts:120:15)',
+  '    at send (/srv/auth-service/releases/9f8e7d6c5b4a39281706f5e4d3c2b1a0/dist/send.js:1:2)',
+  'TokenError: invalid_grant_400',
+  'Caused by: JsonWebTokenError: "aud" claim mismatch',
+  'the handler of kind "auth:refresh-v2" threw',
 ])('leaves the text %j', (text) => {
   expect(hideInText(text)).toBe(text)
 })

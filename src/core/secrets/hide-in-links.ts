@@ -11,6 +11,8 @@ const CHANGE_OF_CLASS = /[a-z](?=[A-Z])|[A-Za-z](?=\d)|\d(?=[A-Za-z])/g
 const MIN_CHANGES = 4
 // Ids are usually shorter, have one case like a UUID, or have a prefix such as `cus_`.
 const UNLIKE_AN_ID = /^(?![a-z]+_)(?=.*[a-z])(?=.*[A-Z])(?=.*\d).{24}/
+// The file of a stack frame, whose directory may be named after a commit.
+const FRAME = /\.[cm]?[jt]sx?:\d+:\d+$/
 const TELEGRAM_BOT = /(\/bot\d{1,20}:)[\w-]{20,}/g
 
 /**
@@ -19,6 +21,7 @@ const TELEGRAM_BOT = /(\/bot\d{1,20}:)[\w-]{20,}/g
  */
 export function hideInLinks(text: string): string {
   return text.replaceAll(TELEGRAM_BOT, `$1${HIDDEN}`).replaceAll(LINK, (link) => {
+    if (FRAME.test(link)) return link
     const purposeAt = link.search(PURPOSE)
     const isUrl = /https?:\/\/|^[\w-]+\.[\w.-]+\//i.test(link)
     return link.replaceAll(SEGMENT, (segment: string, at: number) => {

@@ -29,6 +29,9 @@ const OTHER_SYNTAXES = [
 
 // `password=`, `"token":`, `x-api-key:`. The quotes may be escaped.
 const NAME = /(?<![\w-])([\w-]+)\\?["']?\s{0,40}([:=])[ \t]{0,40}/g
+// The heading of a stack, `TokenError: invalid_grant_400`, and a name that Millrace quotes: `kind "auth:refresh-v2"`.
+const NOT_AN_ASSIGNMENT =
+  /[A-Z]\w*(?:Error|Exception): |(?<=\b(?:kind|queue|schedule|stream|outbox) ")[\w-]+:/y
 const NUMBER = /\d{1,15}(?![\w.-])/y
 const QUOTED = /(\s{0,40}\\?["'])(?:(?<=")[^"\\]*|[^'\\]*)/y
 const PARAMETER = /()[^\s&"'`;,)]+/y
@@ -93,6 +96,7 @@ function hideNamedValues(text: string): string {
   for (const { 0: match, 1: name = '', 2: separator, index } of text.matchAll(NAME)) {
     const start = index + match.length
     if (index < copied || !isSecretName(name, matchAt(NUMBER, text, start) !== null)) continue
+    if (matchAt(NOT_AN_ASSIGNMENT, text, index) !== null) continue
     for (const pattern of separator === '=' ? [QUOTED, PARAMETER] : headerPatterns(name)) {
       const value = matchAt(pattern, text, start)
       if (value === null) continue

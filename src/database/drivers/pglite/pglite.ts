@@ -91,7 +91,6 @@ export class PgliteEngine implements Engine {
     const { directory } = this
     if (lock === undefined && !database.closed) warnOfUnlockedDirectory(database, warn)
     if (unsyncedReason !== undefined) warn(NOT_SYNCED, { directory, reason: unsyncedReason })
-    // Most loggers write an error as JSON, which omits its message.
     const report = (): void =>
       warn(ABORTED, { directory, reason: describeFileError(aborted.reason), error: aborted.reason })
     aborted.addEventListener('abort', report)
