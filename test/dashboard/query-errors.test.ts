@@ -1,4 +1,5 @@
 import { defineJob, errorKey, GiveUp, typed } from 'millrace'
+import { hideSecrets } from 'millrace/dashboard'
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'
 import { drizzleError, prismaError } from '../support/query-errors.ts'
@@ -45,6 +46,21 @@ test.each([
     expect(text, `api/jobs${path}`).not.toContain('PRIVATE')
     expect(text, `api/jobs${path}`).toMatch(/insert into|is missing/)
   }
+})
+
+test('a redact function that calls hideSecrets keeps the frames and causes after a query', async () => {
+  await using t = await setup()
+  const { id } = await t.mill.enqueue(save)
+  const [handle] = await t.mill.claim({ kinds: [save] })
+  await handle?.fail(drizzleError(['PRIVATE']))
+  const board = boardOf(t.mill, {
+    redact: (value) =>
+      hideSecrets(typeof value === 'string' ? value.replaceAll('users_email', 'OWN') : value),
+  })
+  const { text } = await board.get(`api/jobs/${id}/journal`)
+  expect(text).toContain('query-errors.test.ts')
+  expect(text).toMatch(/Caused by: [^"]*\\"OWN_key/)
+  expect(text).not.toMatch(/PRIVATE|users_email/)
 })
 
 const oneLineError = (value: string) => new Error(drizzleError([value]).message.replace('\n', ' '))

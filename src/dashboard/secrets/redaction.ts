@@ -1,5 +1,7 @@
 import { WITHOUT_MESSAGE } from '../../core/contracts/without-message.ts'
+import { findQueryValues, hideQueryValuesInStack } from '../../core/query-errors.ts'
 import { hideInError } from '../../core/secrets/hide-in-text.ts'
+import { HIDDEN } from '../../core/secrets/secret-names.ts'
 import { errorKey } from '../../index.ts'
 import type { ErrorKey, RecordedError } from '../../index.ts'
 import type { DocumentResponse, JobErrorResponse } from '../api-types/jobs.ts'
@@ -85,7 +87,13 @@ export function createRedaction(redact: Redact, seesPayloads = true): Redaction 
       // A stack repeats the message, whose lines may look like frames.
       if (error.stack === null || !seesPayloads) return null
       if (redact === hideSecrets) return hideInError(error).stack
-      return apply(error.stack, { kind, part: 'error' })
+      const about = { kind, part: 'error' } as const
+      const shown = apply(error.stack, about)
+      const [values] = findQueryValues(error.stack)
+      if (values === undefined || !shown.endsWith(`params: ${HIDDEN}`)) return shown
+      // `redact` has called `hideSecrets`, which takes the frames and causes after a query for its parameters.
+      const rest = hideQueryValuesInStack(error.stack, error).slice(values.start + HIDDEN.length)
+      return shown + apply(rest, about)
     },
     document(stored, about, isFull = false) {
       const json = textOf(stored)
