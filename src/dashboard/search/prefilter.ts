@@ -25,7 +25,8 @@ export function prefilterOf(search: InputSearch): Prefilter {
     const parts = part.split(OTHER_CASED_LETTER)
     const patterns =
       parts.length === 1 ? [] : [literal(part).replaceAll(OTHER_CASED_LETTER, inAnyCase)]
-    return { substring: longest(parts), patterns, ignoresCase: true }
+    // Folding doubles the cost of a scan, and does not help to find a number.
+    return { substring: longest(parts), patterns, ignoresCase: /[a-z]/i.test(search.substring) }
   }
   const all =
     search.type === 'json'
