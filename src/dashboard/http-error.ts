@@ -15,9 +15,9 @@ export class HttpError extends Error {
 
 /** The state is not the one that the request names. `current` is what a repeated request would have to name. */
 export class ConflictError extends HttpError {
-  readonly current: object
+  readonly current: object | undefined
 
-  constructor(message: string, current: object) {
+  constructor(message: string, current?: object) {
     super(409, 'CONFLICT', message)
     this.current = current
   }

@@ -48,8 +48,8 @@ export function errorResponse(error: HttpError, target: Target): Response {
   const { status, code, message } = error
   const headers = status === 503 ? { 'retry-after': '5' } : {}
   if (target.type === 'api' || target.type === 'unknown') {
-    const current = error instanceof ConflictError && { current: error.current }
-    const body: ErrorResponse = { error: { code, message, ...current } }
+    const current = error instanceof ConflictError ? error.current : undefined
+    const body: ErrorResponse = { error: { code, message, ...(current && { current }) } }
     return jsonResponse(JSON.stringify(body), { status, headers })
   }
   const type = { 'content-type': 'text/plain; charset=utf-8' }

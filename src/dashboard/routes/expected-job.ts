@@ -1,6 +1,6 @@
 import { InvalidOptionError } from '../../errors.ts'
 import type { ChangeResponse, JobResponse } from '../api-types/jobs.ts'
-import { HttpError } from '../http-error.ts'
+import { ConflictError } from '../http-error.ts'
 import type { Parameters } from '../parameters.ts'
 import type { Call, RouteContext } from '../route.ts'
 import { toJobResponse } from './job-response.ts'
@@ -67,6 +67,6 @@ function checkExpected(
   }
 }
 
-function conflict(difference: string): HttpError {
-  return new HttpError(409, 'CONFLICT', `The job was not changed, because ${difference}.`)
+function conflict(difference: string): ConflictError {
+  return new ConflictError(`The job was not changed, because ${difference}.`)
 }
