@@ -27,7 +27,7 @@ export function LocksPage({ route }: PageProps): VNode {
       {data !== null && locks.length === 0 ? (
         <EmptyPage
           title="No lock is held"
-          example="await mill.withLock('import', async () => { … })"
+          example="await mill.withLock('import', { ttl: '30s' }, async () => { … })"
         >
           A lock is listed while your application holds it:
         </EmptyPage>
