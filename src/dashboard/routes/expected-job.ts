@@ -1,6 +1,6 @@
 import { InvalidOptionError } from '../../errors.ts'
 import type { ChangeResponse, JobResponse } from '../api-types/jobs.ts'
-import { HttpError } from '../http-error.ts'
+import { ConflictError } from '../http-error.ts'
 import type { Parameters } from '../parameters.ts'
 import type { Call, RouteContext } from '../route.ts'
 import { toJobResponse } from './job-response.ts'
@@ -57,16 +57,16 @@ function checkExpected(
   expected: Parameters,
 ): asserts job is JobResponse {
   expected.only('state', ...TIMES.map(([name]) => name))
-  if (job === undefined) throw conflict('it no longer exists')
+  if (job === undefined) throw conflict('it no longer exists', null)
   const state = job.waiting === 'suspended' ? 'suspended' : job.state
   if (state !== (expected.oneOf('state', STATES) ?? expected.required('state')))
-    throw conflict(`it is ${state} now`)
+    throw conflict(`it is ${state} now`, job.dueAt)
   for (const [name, difference] of TIMES) {
     const time = expected.time(name)?.toISOString()
-    if (time !== undefined && time !== job[name]) throw conflict(difference)
+    if (time !== undefined && time !== job[name]) throw conflict(difference, job.dueAt)
   }
 }
 
-function conflict(difference: string): HttpError {
-  return new HttpError(409, 'CONFLICT', `The job was not changed, because ${difference}.`)
+function conflict(difference: string, dueAt: string | null): ConflictError {
+  return new ConflictError(`The job was not changed, because ${difference}.`, { dueAt })
 }

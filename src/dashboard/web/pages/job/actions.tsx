@@ -5,9 +5,10 @@ import { clock } from '../../clock.ts'
 import { ActionButton } from '../../components/action-button.tsx'
 import { showDialog } from '../../components/dialog-host.tsx'
 import { filledFields } from '../../components/fields.tsx'
-import { useTimeContext } from '../../components/time.tsx'
+import { Moment, useTimeContext } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayDelete, useMayOperate } from '../../store/session.ts'
+import { useSeen } from '../../store/use-seen.ts'
 import { CopyDialog } from './copy-dialog.tsx'
 import { acknowledge, cancel, force, remediesOf, remove, retry, setTime } from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
@@ -139,9 +140,11 @@ function RescheduleDialog({ job, now, close }: RescheduleProps): VNode {
   const [offset] = useState(() => now - clock.now())
   const [at, setAt] = useState<number | null>(job.dueAt === null ? now : Date.parse(job.dueAt))
   const [why, setWhy] = useState('')
+  const [{ dueAt }, watch] = useSeen<Pick<JobResponse, 'dueAt'>>(job)
   const send = async (): Promise<void> => {
-    if (at !== null)
-      await setTime(job, { at: new Date(at).toISOString(), ...filledFields({ why }) })
+    if (at === null) return
+    const change = { at: new Date(at).toISOString(), dueAt, ...filledFields({ why }) }
+    await watch(setTime({ ...job, dueAt }, change))
   }
   return (
     <FormDialog
@@ -151,6 +154,11 @@ function RescheduleDialog({ job, now, close }: RescheduleProps): VNode {
       action="Reschedule"
       isDisabled={at === null}
     >
+      {dueAt === null ? null : (
+        <p>
+          Its due time is <Moment at={dueAt} />.
+        </p>
+      )}
       <MomentInput label="Runs at" at={at} set={setAt} />
       <div class="actions">
         {DELAYS.map(([text, minutes]) => (
