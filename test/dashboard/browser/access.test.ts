@@ -52,3 +52,36 @@ test('a viewer who is signed out or has no access sees a message', async () => {
   await page.reload()
   expect(await page.locator('body').innerText()).toContain('You have no access')
 })
+
+test('a dialog keeps its text while the viewer signs in again', async () => {
+  let access: 'operate' | Response = 'operate'
+  const { mill, page } = await show({
+    at: '/queues/billing',
+    access: () => (access instanceof Response ? access.clone() : access),
+    fill: (mill) => mill.enqueueMany(charge, orders(1)),
+  })
+  await page.getByRole('button', { name: 'Pause queue' }).click()
+  const dialog = page.getByRole('dialog')
+  await dialog.getByLabel('Reason').fill('the bank is down')
+  access = new Response(null, { status: 302, headers: { location: '/login' } })
+  await dialog.getByRole('button', { name: 'Pause queue' }).click()
+  await dialog.getByText('Sign in again in another tab').waitFor()
+  access = 'operate'
+  await dialog.getByRole('button', { name: 'Pause queue' }).click()
+  await dialog.waitFor({ state: 'detached' })
+  expect(await mill.queues.list()).toMatchObject([{ pausedWhy: 'the bank is down' }])
+})
+
+test('the rate limit of a proxy is reported once, and does not sign the viewer out', async () => {
+  const { page } = await show({
+    at: '/queues/billing',
+    fill: (mill) => mill.enqueueMany(charge, orders(1)),
+  })
+  await page.route('**/api/queues/groups', (route) => route.fulfill({ status: 429, body: 'slow' }))
+  await page.getByRole('heading', { name: 'Groups' }).waitFor()
+  await expect
+    .poll(() => page.getByRole('alert').allInnerTexts())
+    .toEqual([expect.stringContaining('a proxy responded with 429')])
+  await page.unrouteAll()
+  await page.getByRole('alert').waitFor({ state: 'detached' })
+})

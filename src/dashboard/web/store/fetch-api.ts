@@ -16,6 +16,12 @@ const TIMEOUT_MS = 10_000
 /** For actions, whose outcome is unknown after a timeout, and for large documents. */
 export const LONG_TIMEOUT_MS = 60_000
 
+/** Statuses with which a proxy refuses a request of a viewer who is signed in. */
+const PROXY_REFUSALS: ReadonlySet<number> = new Set([408, 413, 429])
+
+// A reload would discard the text of an open dialog.
+const SIGNED_OUT = 'you are signed out. Sign in again in another tab, and then try again here'
+
 // The script is in `assets`, next to `api`, so the dashboard works under any path.
 const API = new URL(/* @vite-ignore */ '../api/', import.meta.url)
 
@@ -76,16 +82,16 @@ async function readJson(response: Response): Promise<unknown> {
       throw new ApiError('failed', 'NO_ANSWER', 'the response was truncated')
     }
   }
-  if (status >= 500)
+  if (status >= 500 || PROXY_REFUSALS.has(status))
     throw new ApiError('failed', String(status), `a proxy responded with ${status}`)
   if (status === 403) throw new ApiError('no-access', 'NO_ACCESS', 'no access')
-  throw new ApiError('signed-out', 'SIGNED_OUT', 'signed out')
+  throw new ApiError('signed-out', 'SIGNED_OUT', SIGNED_OUT)
 }
 
 function toApiError(status: number, json: unknown): ApiError {
   const { error } = (json ?? {}) as Partial<ErrorResponse>
   const code = error?.code ?? String(status)
-  if (status === 401) return new ApiError('signed-out', code, 'signed out')
+  if (status === 401) return new ApiError('signed-out', code, SIGNED_OUT)
   if (code === 'NO_ACCESS') return new ApiError('no-access', code, 'no access')
   if (code === 'DATABASE') return new ApiError('failed', code, 'the database is not responding')
   const message = error?.message ?? `the server responded with ${status}`

@@ -5,7 +5,6 @@ import type { GroupsQuery } from '../../../api-types/requests.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
 import { Empty, Table } from '../../components/table.tsx'
 import { Now } from '../../components/time.tsx'
-import { ErrorBanner } from '../../layout/error-banner.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { useQuery, withBody } from '../../store/use-query.ts'
 import { GroupRow } from './group-row.tsx'
@@ -74,7 +73,6 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
           />
         </form>
       </div>
-      <ErrorBanner query={query} />
       {isMissing ? (
         <p class="lead">
           No such group: <bdi>{from}</bdi> has no unfinished jobs or settings. These groups follow
