@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
 import { useBrowser } from './fixture.ts'
+import type { OpenDashboard } from './fixture.ts'
 import { charge, fail, orders } from './shop.ts'
 
 const { show } = useBrowser()
@@ -131,7 +132,7 @@ test('a bulk retry that is repeated after a lost response says that nothing was 
     times: 1,
   })
   await button(page, 'Retry 2 jobs').click()
-  await page.getByRole('dialog').getByText('not responding').waitFor()
+  await page.getByRole('dialog').getByText('may still have been made').waitFor()
   await button(page, 'Retry 2 jobs').click()
   await expect
     .poll(() => page.getByRole('dialog').innerText())
@@ -192,4 +193,69 @@ test('on a phone the actions are on the screen, and selecting moves no row', asy
   expect(y).toBeGreaterThan(0)
   expect(y + height).toBeLessThan(800)
   expect(await top()).toBe(before)
+})
+
+/** Selects a dead job and a due one, in a list that is no longer refreshed. */
+async function selectMixed(): Promise<OpenDashboard & { dead: string; due: string }> {
+  const shown = await show({ at: '/jobs', fill: (mill) => addDead(mill, 1) })
+  const { mill, page } = shown
+  await mill.enqueueMany(charge, orders(1))
+  const [due = '', dead = ''] = await storedIds(mill)
+  await page.getByText('2 jobs match.').waitFor()
+  await page.getByRole('switch', { name: 'Auto-refresh' }).click()
+  for (const box of await page.getByRole('checkbox').all()) await box.check()
+  return { ...shown, dead, due }
+}
+
+test('a job that has moved to the state of another selected job is not deleted', async () => {
+  const { mill, page, dead } = await selectMixed()
+  await button(page, 'Delete').click()
+  await button(page, 'Delete 2 jobs').waitFor()
+  await mill.jobs.retry(dead)
+  await button(page, 'Delete 2 jobs').click()
+  await page.getByText(/^\d jobs? (was|were) deleted\./).waitFor()
+  expect(await storedIds(mill)).toEqual([dead])
+  await page.getByText('1 job had changed in the meantime').waitFor()
+})
+
+test('a mixed selection cancels only the jobs that it showed as waiting, and Undo restores them', async () => {
+  const { mill, page, dead, due } = await selectMixed()
+  await mill.jobs.retry(dead)
+  await button(page, 'Cancel').click()
+  await button(page, /^Cancel \d/).click()
+  await button(page, 'Undo').waitFor()
+  expect(await storedIds(mill, 'cancelled')).toEqual([due])
+  expect(await collect(mill.decisions.list({ what: 'cancel-jobs' }))).toHaveLength(1)
+  await button(page, 'Undo').click()
+  await button(page, 'Retry 1 job').click()
+  await page.getByText('1 job was retried.').waitFor()
+})
+
+test('all jobs of a mixed selection are deleted, also if the first count has failed', async () => {
+  const { mill, page } = await selectMixed()
+  const dialog = page.getByRole('dialog')
+  await page.route('**/api/jobs/remove', (route) => route.abort(), { times: 1 })
+  await button(page, 'Delete').click()
+  expect(await dialog.getByRole('alert').innerText()).not.toContain('may still have been made')
+  await button(dialog, 'Try again').click()
+  await button(page, 'Delete 2 jobs').click()
+  await page.getByText('2 jobs were deleted.').waitFor()
+  expect(await storedIds(mill)).toEqual([])
+})
+
+test('a bulk action whose response is lost after its dialog was closed does not claim a result', async () => {
+  const { page } = await show({ at: '/failures', fill: (mill) => addDead(mill, 2) })
+  await button(page, 'Retry 2 dead jobs').click()
+  await button(page, 'Retry 2 jobs').waitFor()
+  using response = gate()
+  await page.route('**/api/jobs/retry', async (route) => {
+    await route.fetch()
+    await response.enter('retry')
+    await route.abort()
+  })
+  await button(page, 'Retry 2 jobs').click()
+  await page.keyboard.press('Escape')
+  await page.locator('dialog').waitFor({ state: 'detached' })
+  response.open()
+  expect(await page.locator('.notice').innerText()).toContain('may still have been made')
 })

@@ -121,7 +121,9 @@ test('Remove stays open after a lost response, and then cancels the waiting jobs
     times: 1,
   })
   await button(page, 'Remove schedule').click()
-  await page.getByRole('dialog').getByText('not responding').waitFor()
+  await page.getByRole('dialog').getByText('may still have been made').waitFor()
+  await page.getByText('No schedules match.').waitFor()
+  expect(await page.getByText('there is no schedule').count()).toBe(0)
   await button(page, 'Remove schedule').click()
   await page.getByText('had been removed already. 1 waiting job was cancelled.').waitFor()
   expect(await collect(mill.jobs.list())).toMatchObject([{ state: 'cancelled', why: 'obsolete' }])

@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
 import { pluralize } from '../format/numbers.ts'
-import { notice } from '../store/notice.ts'
+import { notice, showFailure } from '../store/notice.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
 import { useBulkRun } from '../store/use-bulk-run.ts'
 import { useCount } from '../store/use-count.ts'
@@ -74,7 +74,10 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
     if (end === null) return
     const closes = bulk.closesWhenDone === true && end.isFinished && end.done.left === undefined
     const text = describe(end.done, end.isFinished)
-    if (closes || end.isClosed) notice.set({ text: end.isFinished ? text : `Stopped. ${text}` })
+    if (end.isClosed && end.error !== null)
+      showFailure(end.done.applied === 0 ? end.error : `${end.error} Before that: ${text}`)
+    else if (closes || end.isClosed)
+      notice.set({ text: end.isFinished ? text : `Stopped. ${text}` })
     if (closes) close()
     bulk.changed?.(end.done)
   }
@@ -118,6 +121,11 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
               {count === null ? 'Counting…' : `${verb} ${jobs}`}
             </button>
           ) : null}
+          {counting.error === null ? null : (
+            <button type="button" onClick={counting.recount}>
+              Try again
+            </button>
+          )}
           {phase === 'stopped' ? (
             <button type="submit" class={main}>
               Continue

@@ -2,13 +2,16 @@ import { formatNumber } from '../../../core/numbers.ts'
 import { pluralize } from '../format/numbers.ts'
 import type { JobStatus } from '../format/states.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
-import type { RetryRequest } from '../../api-types/requests.ts'
+import type { JobsFilter, RetryRequest } from '../../api-types/requests.ts'
 
 export type BulkVerb = 'Retry' | 'Acknowledge' | 'Cancel' | 'Reschedule' | 'Signal' | 'Delete'
 
 export interface Bulk {
   readonly verb: BulkVerb
-  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from' | 'expected'>
+  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from' | 'expected'> & {
+    /** Narrower filters, which together replace `filter` in the requests. */
+    readonly parts?: readonly JobsFilter[]
+  }
   /** Describes the jobs: `all dead jobs of kind charge-card`. */
   readonly description: string
   /** How many rows the viewer has selected, if the jobs were chosen that way. */

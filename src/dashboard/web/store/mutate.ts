@@ -8,6 +8,20 @@ import { refetchAll } from './use-query.ts'
 /** No response, a lost connection to the database, or the status of a proxy. */
 const UNKNOWN_OUTCOME = /^(NO_ANSWER|DATABASE|5\d\d)$/
 
+/** Sends one request of an action. If it fails with an unknown outcome, the error says so. */
+export async function sendAction<T>(path: string, body: object): Promise<T> {
+  try {
+    const { data } = await fetchApi<T>(path, { body, timeoutMs: LONG_TIMEOUT_MS })
+    if (data === null) throw new ApiError('failed', 'NO_ANSWER', 'the response was empty')
+    return data
+  } catch (error) {
+    const isDryRun = 'dryRun' in body && body.dryRun === true
+    if (isDryRun || !(error instanceof ApiError && UNKNOWN_OUTCOME.test(error.code))) throw error
+    const message = `${formatError(error)} The change may still have been made.`
+    throw new ApiError(error.kind, error.code, message)
+  }
+}
+
 /**
  * Sends an action, and shows the notice that `describe` makes of its response. Rejects if the action fails, so
  * call it from a `FormDialog` or an `ActionButton`. The page is loaded again either way: a refusal or a lost
@@ -19,14 +33,9 @@ export async function mutate<T>(
   describe: (response: T) => Notice,
 ): Promise<T> {
   try {
-    const { data } = await fetchApi<T>(path, { body, timeoutMs: LONG_TIMEOUT_MS })
-    if (data === null) throw new ApiError('failed', 'NO_ANSWER', 'the response was empty')
+    const data = await sendAction<T>(path, body)
     notice.set(describe(data))
     return data
-  } catch (error) {
-    if (!(error instanceof ApiError && UNKNOWN_OUTCOME.test(error.code))) throw error
-    const message = `${formatError(error)} The change may still have been made.`
-    throw new ApiError(error.kind, error.code, message)
   } finally {
     void refetchAll()
   }

@@ -1,7 +1,11 @@
 import type { ChangeResponse } from '../../api-types/jobs.ts'
 
 /** The responses of all batches so far, combined. `next` is the cursor to continue from; null when finished. */
-export type BulkProgress = Omit<ChangeResponse, 'repeated' | 'afterFailure' | 'blocked'> & {
+export type BulkProgress = Omit<
+  ChangeResponse,
+  'repeated' | 'afterFailure' | 'blocked' | 'signals'
+> & {
+  readonly signals?: Names
   readonly repeated?: Names
   readonly afterFailure?: Names
   readonly blocked?: ChangeResponse['blocked']
@@ -43,6 +47,7 @@ function addBatch(progress: BulkProgress, batch: ChangeResponse): BulkProgress {
     next,
     repeated: union(progress.repeated, repeated),
     afterFailure: union(progress.afterFailure, afterFailure),
+    signals: union(progress.signals, batch.signals),
     blocked: blocked === undefined ? progress.blocked : [...(progress.blocked ?? []), ...blocked],
   }
 }

@@ -18,6 +18,7 @@ export interface BulkRun {
 export interface BulkEnd {
   readonly done: BulkProgress
   readonly isFinished: boolean
+  readonly error: string | null
   /** The dialog was closed meanwhile, which has stopped the change. */
   readonly isClosed: boolean
 }
@@ -60,7 +61,7 @@ export function useBulkRun(path: string): BulkRun {
     const phase = isFinished ? 'finished' : done === NO_PROGRESS ? 'confirming' : 'stopped'
     setState({ phase, done, error })
     void refetchAll()
-    return { done, isFinished, isClosed: flags.isClosed }
+    return { done, isFinished, error, isClosed: flags.isClosed }
   }
   return { ...state, start, stop: () => void (flags.isStopped = true) }
 }

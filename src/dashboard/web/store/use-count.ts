@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { ChangeResponse } from '../../api-types/jobs.ts'
-import { fetchApi, LONG_TIMEOUT_MS } from './fetch-api.ts'
-import { formatError } from './mutate.ts'
+import type { JobsFilter } from '../../api-types/requests.ts'
+import { formatError, sendAction } from './mutate.ts'
 import { NO_PROGRESS, runBatches } from './run-batches.ts'
 import type { BulkProgress } from './run-batches.ts'
 
@@ -16,8 +16,9 @@ export interface CountState {
 const COUNTING: CountState = { partial: 0, count: null, error: null }
 
 /** Runs the dry run of a bulk change, and again when the body changes. Null counts nothing. */
-export function useCount(path: string, body: object | null): CountState {
-  const key = JSON.stringify([path, body])
+export function useCount(path: string, body: object | null): CountState & { recount: () => void } {
+  const [attempt, setAttempt] = useState(0)
+  const key = JSON.stringify([path, body, attempt])
   const [result, setResult] = useState({ key, state: COUNTING })
   useEffect(() => {
     if (body === null) return undefined
@@ -37,12 +38,25 @@ export function useCount(path: string, body: object | null): CountState {
       setResult({ key, state: COUNTING })
     }
   }, [key])
-  return result.key === key ? result.state : COUNTING
+  const state = result.key === key ? result.state : COUNTING
+  return { ...state, recount: () => setAttempt(attempt + 1) }
 }
 
-export async function sendBatch(path: string, body: object): Promise<ChangeResponse> {
-  const { data } = await fetchApi<ChangeResponse>(path, { body, timeoutMs: LONG_TIMEOUT_MS })
-  return data ?? { matched: 0, applied: 0, next: null }
+interface Batch {
+  readonly [field: string]: unknown
+  readonly cursor: string | null
+  /** Filters that are sent one after the other, in place of `filter`. */
+  readonly parts?: readonly JobsFilter[] | undefined
+}
+
+/** With `parts`, a cursor consists of the index of the part and the server's cursor within it. */
+export async function sendBatch(path: string, { parts, ...body }: Batch): Promise<ChangeResponse> {
+  if (parts === undefined) return sendAction(path, body)
+  const [index, cursor]: [number, string | null] = JSON.parse(body.cursor ?? '[0, null]')
+  const batch = await sendAction<ChangeResponse>(path, { ...body, filter: parts[index], cursor })
+  const nextIndex = batch.next === null ? index + 1 : index
+  const next = nextIndex < parts.length ? JSON.stringify([nextIndex, batch.next]) : null
+  return { ...batch, next }
 }
 
 /** Sends all batches of a change that is too short to need a progress bar. */

@@ -1,9 +1,11 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
+import type { JobRowResponse } from '../../../api-types/jobs.ts'
+import type { JobsFilter } from '../../../api-types/requests.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
-import type { BulkVerb } from '../../components/bulk-verbs.ts'
+import type { Bulk, BulkVerb } from '../../components/bulk-verbs.ts'
 import { hasDroppedFilters, navigate } from '../../store/route.ts'
 import { useMayOperate, session } from '../../store/session.ts'
 import { fragmentOf } from '../../format/fragment.ts'
@@ -49,11 +51,9 @@ export function JobList({ route }: PageProps): VNode {
 
   function start(verb: BulkVerb): void {
     if (data === null) return
-    // With the states that the rows show, the server leaves a job alone that has changed since.
-    const state = [...new Set(chosen.map((job) => job.state))]
     showBulkDialog({
       verb,
-      selection: { filter: isAll ? data.filter : { state, ...data.filter, id: [...selected] } },
+      selection: isAll ? { filter: data.filter } : selectionOf(chosen, data.filter),
       selected: isAll ? undefined : selected.size,
       description: `${capitalized(isAll ? describeFilters(filters) : 'the selected jobs')}.`,
       changed: () => select(NONE),
@@ -118,6 +118,21 @@ export function JobList({ route }: PageProps): VNode {
       <ListEnd {...{ filters, hidden, jobs, count, show }} />
     </Page>
   )
+}
+
+/**
+ * Each job is named with the state that its row shows, so the server leaves one alone that has changed since. The parts
+ * follow the order of the rows, in which a child comes before the parent whose change would affect it.
+ */
+function selectionOf(jobs: readonly JobRowResponse[], filter: JobsFilter): Bulk['selection'] {
+  const filterOf = (some: readonly JobRowResponse[]): JobsFilter => ({
+    state: [...new Set(some.map(({ state }) => state))],
+    ...filter,
+    id: some.map(({ id }) => id),
+  })
+  const states = [...new Set(jobs.map(({ state }) => state))]
+  const parts = states.map((state) => filterOf(jobs.filter((job) => job.state === state)))
+  return { filter: filterOf(jobs), parts }
 }
 
 function show(next: JobFilters): void {

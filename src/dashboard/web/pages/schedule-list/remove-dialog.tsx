@@ -1,34 +1,32 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import type { RemoveScheduleResponse } from '../../../api-types/actions.ts'
 import { FormDialog } from '../../components/dialog.tsx'
 import { Checkbox, ErrorMessage, filledFields, ReasonField } from '../../components/fields.tsx'
 import { Moment } from '../../components/time.tsx'
 import { pluralize } from '../../format/numbers.ts'
-import { fetchApi } from '../../store/fetch-api.ts'
-import { formatError } from '../../store/mutate.ts'
+import { formatError, sendAction } from '../../store/mutate.ts'
 import { notice } from '../../store/notice.ts'
 import { sendAllBatches, useCount } from '../../store/use-count.ts'
-import { refetchAll, usePolling } from '../../store/use-query.ts'
+import { refetchAll } from '../../store/use-query.ts'
 
 const PATH = 'schedules/remove'
 
 export function RemoveDialog({ name, close }: { name: string; close: () => void }): VNode {
-  const { data: signs, error } = usePolling<RemoveScheduleResponse | null>({
-    key: `${PATH} ${name}`,
-    async load(_previous, signal) {
-      const body = { name, dryRun: true }
-      return {
-        ...(await fetchApi<RemoveScheduleResponse>(PATH, { body, signal })),
-        refreshMs: Infinity,
-      }
-    },
-  })
+  const [signs, setSigns] = useState<RemoveScheduleResponse | null>(null)
+  const [error, setError] = useState<string | null>(null)
+  // Not a query: after the removal, its refresh would fail.
+  useEffect(() => {
+    sendAction<RemoveScheduleResponse>(PATH, { name, dryRun: true }).then(setSigns, (cause) =>
+      setError(formatError(cause)),
+    )
+  }, [])
   const [cancels, setCancels] = useState(true)
   const [why, setWhy] = useState('')
   const filter = { schedule: name, state: ['pending'] }
   const waiting = useCount('jobs/cancel', { filter })
   const count = waiting.count?.matched
+  const isCounting = count === undefined && waiting.error === null
   return (
     <FormDialog
       title={`Remove the schedule ${name}`}
@@ -36,7 +34,7 @@ export function RemoveDialog({ name, close }: { name: string; close: () => void 
       submit={() => remove(name, cancels ? filter : null, filledFields({ why }))}
       action="Remove schedule"
       isDangerous
-      isDisabled={(signs ?? error) === null || (cancels && count === undefined)}
+      isDisabled={(signs ?? error) === null || (cancels && isCounting)}
     >
       <p>
         It enqueues no more jobs. If your code still declares it with <code>mill.schedule()</code>,
@@ -44,11 +42,12 @@ export function RemoveDialog({ name, close }: { name: string; close: () => void 
       </p>
       <p role="status">{signs === null ? '\u00A0' : <Signs {...signs} />}</p>
       <Checkbox isChecked={cancels} set={setCancels}>
-        Cancel its waiting jobs (
-        {count === undefined ? 'counting…' : `now ${pluralize(count, 'job')}`})
+        Cancel its waiting jobs
+        {isCounting ? ' (counting…)' : null}
+        {count === undefined ? null : ` (now ${pluralize(count, 'job')})`}
       </Checkbox>
       <ReasonField value={why} set={setWhy} />
-      <ErrorMessage>{error === null ? waiting.error : formatError(error)}</ErrorMessage>
+      <ErrorMessage>{error ?? waiting.error}</ErrorMessage>
     </FormDialog>
   )
 }
@@ -73,8 +72,8 @@ function Signs({ removedBefore = null, hasWorker }: RemoveScheduleResponse): VNo
 async function remove(name: string, filter: object | null, reason: object): Promise<void> {
   let text = ''
   try {
-    const { data } = await fetchApi<RemoveScheduleResponse>(PATH, { body: { name, ...reason } })
-    text = `The schedule ${name} ${data?.removed === true ? 'was removed' : 'had been removed already'}. `
+    const { removed } = await sendAction<RemoveScheduleResponse>(PATH, { name, ...reason })
+    text = `The schedule ${name} ${removed ? 'was removed' : 'had been removed already'}. `
     const { applied = 0 } =
       filter === null ? {} : await sendAllBatches('jobs/cancel', { filter, ...reason })
     if (applied > 0)
