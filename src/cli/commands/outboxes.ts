@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { cappedCount, MAX_HALTED_KEYS, MAX_WAITING_MESSAGES } from '../../core/counts.ts'
 import type { HaltedKey, OutboxNumbers } from '../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import { table } from '../output/output.ts'
@@ -27,9 +28,12 @@ export function addOutboxesCommands(program: Command): void {
     )
     .argument('[outbox]')
     .action((outbox: string | undefined, _options: object, command: Command) =>
-      runReadOnly(command, async (mill, { output }) =>
-        output.list(await mill.outboxes.halted(outbox), 'no halted keys', keysText),
-      ),
+      runReadOnly(command, async (mill, { output }) => {
+        const keys = await mill.outboxes.halted(outbox)
+        output.list(keys, 'no halted keys', keysText)
+        if (keys.length >= MAX_HALTED_KEYS)
+          output.info(`Only the first ${MAX_HALTED_KEYS} halted keys are listed.`)
+      }),
     )
   addDecisionOptions(group.command('skip'))
     .description(
@@ -67,6 +71,12 @@ function numbersText(outboxes: readonly OutboxNumbers[]): string {
 function keysText(keys: readonly HaltedKey[]): string {
   return table(
     ['outbox', 'key', 'dead message', 'since', 'waiting'],
-    keys.map((each) => [each.outbox, each.key, each.id, each.deadSince, each.waiting]),
+    keys.map((each) => [
+      each.outbox,
+      each.key,
+      each.id,
+      each.deadSince,
+      countText(cappedCount(each.waiting, MAX_WAITING_MESSAGES)),
+    ]),
   )
 }

@@ -3,6 +3,7 @@ import type { WorkerLimit, WorkerRecord } from '../../index.ts'
 import { table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { busySlotsOf } from '../../core/busy-slots.ts'
+import { MAX_LISTED_WORKERS } from '../../core/counts.ts'
 
 export function addWorkersCommand(program: Command): void {
   program
@@ -10,7 +11,10 @@ export function addWorkersCommand(program: Command): void {
     .description('list the workers seen in the last day, and what they are running')
     .action((_options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) => {
-        output.list(await mill.workers.list(), 'no workers within a day', workerTable)
+        const workers = await mill.workers.list()
+        output.list(workers, 'no workers within a day', workerTable)
+        if (workers.length >= MAX_LISTED_WORKERS)
+          output.info(`Only the first ${MAX_LISTED_WORKERS} workers are listed.`)
       }),
     )
 }

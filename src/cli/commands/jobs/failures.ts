@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { MAX_FAILURE_GROUPS } from '../../../core/counts.ts'
 import type { DeadSummary, FailuresOptions, Mill } from '../../../index.ts'
 import { messageLine } from '../../../core/query-errors.ts'
 import { addErrorOptions, parseErrorKey } from '../../input/job-filter.ts'
@@ -98,6 +99,9 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
   )
   if (found.groups.some((group) => group.error.byCause === true && group.dead > 0)) {
     output.info('To select workflows that died in a step or child job, add --by-cause to --error.')
+  }
+  if (found.groups.length >= MAX_FAILURE_GROUPS) {
+    output.info(`Only the ${MAX_FAILURE_GROUPS} most frequent errors are listed.`)
   }
   if (!found.isComplete) {
     output.info(
