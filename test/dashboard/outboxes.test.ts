@@ -1,4 +1,4 @@
-import { defineHandlers, defineOutbox, GiveUp, typed } from 'millrace'
+import { defineHandlers, defineJob, defineOutbox, GiveUp, typed } from 'millrace'
 import type { Mill } from 'millrace'
 import { metrics } from 'millrace/metrics'
 import { testMill } from 'millrace/testing'
@@ -76,4 +76,18 @@ test('a long line hides no key, and with too many keys the list is partial but h
   expect(all).toMatchObject({ isPartial: true })
   expect(all).toHaveProperty('lagging.length', 20)
   expect(all).toHaveProperty('lagging.0.key', 'z')
+})
+
+test('an outbox exists if a worker declares it or it has messages, and another kind is none', async () => {
+  await using t = await manualSetup()
+  await t.mill.send(mails, 'acme', { delay: '1h' })
+  await t.mill
+    .worker()
+    .deliver(hooks, () => undefined)
+    .handle(defineJob('report'), () => undefined)
+    .start()
+  const expected = { hooks: true, mails: true, report: false, hoks: false }
+  for (const [name, exists] of Object.entries(expected))
+    expect(await read(t.mill, `?outbox=${name}`), name).toMatchObject({ exists })
+  expect(await read(t.mill)).toMatchObject({ exists: true })
 })

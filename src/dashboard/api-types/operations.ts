@@ -239,6 +239,8 @@ export interface LockResponse {
 
 /** `GET api/outboxes` */
 export interface OutboxesResponse extends PolledResponse {
+  /** False if `outbox` was given, and no worker or message has it. */
+  readonly exists: boolean
   /** The first 1 000, by outbox and key. */
   readonly halted: readonly HaltedKeyResponse[]
   /** The 20 keys that are furthest behind, oldest first, without halted ones. */

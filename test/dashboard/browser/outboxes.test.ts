@@ -57,3 +57,11 @@ test('the page is labelled with the time of its oldest figures, also after a 304
   await page.locator(`.live time[datetime="${readAt}"]`).waitFor()
   expect(await page.locator('.live').innerText()).toContain('Updated')
 })
+
+test('a mistyped outbox or kind is named as unknown, and offers no action', async () => {
+  const { page, go } = await show({ at: '/outboxes/typo' })
+  await page.getByRole('heading', { name: 'No such outbox' }).waitFor()
+  await go('/kinds/typo')
+  await page.getByText('No worker has published this kind.').waitFor()
+  expect(await page.getByRole('button', { name: 'Enqueue a job' }).count()).toBe(0)
+})

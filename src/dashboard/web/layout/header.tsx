@@ -22,7 +22,7 @@ export function Header({ page }: { page: PageName }): VNode {
   const nav = useRef<HTMLElement>(null)
   useEffect(() => {
     const current = nav.current?.querySelector('[aria-current]')
-    current?.scrollIntoView({ block: 'nearest', inline: 'nearest' })
+    current?.scrollIntoView({ block: 'nearest', inline: 'center' })
   }, [page])
   return (
     <header>

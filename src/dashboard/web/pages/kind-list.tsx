@@ -25,15 +25,16 @@ export function KindsPage({ route: { of: name } }: PageProps): VNode {
         <KindList kinds={kinds} />
       </Page>
     )
+  const published = kinds?.find(({ kind }) => kind === name)
   return (
     <Page
       title={`Kind ${name}`}
       heading={<bdi>{name}</bdi>}
-      beside={<EnqueueButton kind={name} />}
+      beside={published === undefined ? null : <EnqueueButton kind={name} />}
       parent="Kinds"
       query={query}
     >
-      {kinds === undefined ? null : <Kind of={kinds.find(({ kind }) => kind === name)} />}
+      {kinds === undefined ? null : <Kind of={published} />}
     </Page>
   )
 }
@@ -65,7 +66,7 @@ function KindList({ kinds }: { kinds: readonly PublishedKindResponse[] | undefin
             {each.isOutbox ? <span class="tag">outbox</span> : null}
             {each.others.length > 0 ? <span class="tag retrying">workers disagree</span> : null}
           </td>
-          <td>
+          <td data-label="queue">
             <Queue of={each} />
           </td>
           <td class="w">{declaredLimitsText(each)}</td>

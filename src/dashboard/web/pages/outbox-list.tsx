@@ -43,7 +43,12 @@ export function OutboxesPage({ route }: PageProps): VNode {
           delivered.
         </p>
       ))}
-      {data !== null && isEmpty ? (
+      {data?.exists === false ? (
+        <EmptyPage title="No such outbox">
+          No worker or message has this outbox. <Link page="outboxes">Outboxes</Link> lists those
+          with waiting messages.
+        </EmptyPage>
+      ) : data !== null && isEmpty ? (
         <EmptyPage title="No messages are waiting">
           All messages with a key are delivered. Messages without a key are plain jobs:{' '}
           <Link page="queues">Queues</Link> shows their statistics.

@@ -20,7 +20,7 @@ interface FiltersProps {
 const ANY = ['', 'Any'] as const
 const WITH_FIELD: ReadonlySet<FilterName> = new Set(['state', 'kind', 'queue', 'created', 'search'])
 
-/** On a phone the filters collapse into one button, which shows how many are active. */
+/** On a phone the empty fields collapse into one button. */
 export function Filters({ filters, set }: FiltersProps): VNode {
   const [isOpen, setOpen] = useState(false)
   const seesPayloads = useValue(session)?.seesPayloads === true

@@ -4,7 +4,7 @@ import { drainText, perMinuteText, runTimeText } from '../../../../core/format/t
 import { sum } from '../../../../core/numbers.ts'
 import type { TrendResponse, TrendsResponse } from '../../../api-types/overview.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { CountCell } from '../../components/labels.tsx'
+import { Count, CountCell } from '../../components/labels.tsx'
 import { LimitSummary } from '../../components/limit-summary.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { Table } from '../../components/table.tsx'
@@ -95,10 +95,16 @@ function QueueRow({ of }: { of: QueueFacts }): VNode {
         {kinds.length > MAX_KINDS ? <span class="faint">+{kinds.length - MAX_KINDS}</span> : null}
       </td>
       <CountCell class="n backlog" of={sumCounts(kinds.map(({ due }) => due))} />
-      <td class="n w dim">{oldestDueAt === undefined ? null : <Since at={oldestDueAt} />}</td>
+      <td class="n dim" data-label="oldest">
+        {oldestDueAt === undefined ? null : <Since at={oldestDueAt} />}
+      </td>
       <CountCell class="n w" of={sumCounts(notDue)} />
-      <CountCell class="n w" of={sum(kinds.map(({ running }) => running))} />
-      <CountCell class="n w" of={sumCounts(kinds.map(({ dead }) => dead))} />
+      <td class="n" data-label="running">
+        <Count of={sum(kinds.map(({ running }) => running))} />
+      </td>
+      <td class="n" data-label="dead">
+        <Count of={sumCounts(kinds.map(({ dead }) => dead))} />
+      </td>
       <CountCell
         class="n w"
         of={Math.round(sum(kinds.map(({ perMinute }) => perMinute.completed)))}

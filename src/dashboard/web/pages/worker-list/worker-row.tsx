@@ -38,7 +38,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
             </span>
           ) : null}
         </td>
-        <td class="w">
+        <td data-label="seen">
           <Since at={worker.seenAt} /> ago
         </td>
         <td class="w">
@@ -51,7 +51,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
           {/* A client that calls `mill.claim` reports no concurrency. */}
           {concurrency === 0 ? busy : `${busySlotsOf(worker)} of ${concurrency}`}
         </td>
-        <td class="w">
+        <td data-label="queues">
           <Limits of={worker.queues} />
         </td>
         <td class="n w" title={worker.kinds.map(({ name }) => name).join(', ')}>
