@@ -16,14 +16,14 @@ export interface ClientContext {
   readonly origin: Origin
   readonly changeQueue: ChangeQueue
   readonly readLockHolder: ReadLockHolder
+  readonly readWaits: ReadWaits
+  readonly skipMessage: SkipMessage
   /** Absent in older copies of the package. */
   readonly readPreviews?: ReadPreviews
   readonly readLatentSlots?: ReadLatentSlots
   readonly readLatestOutput?: ReadLatestOutput
   readonly readMessageOrder?: ReadMessageOrder
   readonly readOutboxLag?: ReadOutboxLag
-  readonly readWaits?: ReadWaits
-  readonly skipMessage?: SkipMessage
   /** What a `millrace` command needs at its end to reach this installation: ` --schema shop`. */
   readonly commandFlags?: string
 }

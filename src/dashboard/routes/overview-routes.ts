@@ -76,7 +76,7 @@ async function readOverview(
     finishedAfter: new Date(stats.at.getTime() - HOUR_MS),
   })
   const drainTimes = await readDrainTimes(mill, queues, stats)
-  const knownWaits = (await clientContext.readWaits?.(stats.at)) ?? []
+  const knownWaits = await clientContext.readWaits(stats.at)
   return {
     at: stats.at,
     attention: toFindingResponses(attention, seesPayloads, redaction),

@@ -49,7 +49,6 @@ export async function fetchApi<T>(path: string, options: FetchOptions = {}): Pro
 
 async function send(path: string, options: FetchOptions): Promise<Response> {
   const { etag, body, signal, timeoutMs = TIMEOUT_MS } = options
-  const timeout = AbortSignal.timeout(timeoutMs)
   const headers: Record<string, string> = { accept: 'application/json' }
   if (typeof etag === 'string') headers['if-none-match'] = etag
   if (body !== undefined) headers['content-type'] = 'application/json'
@@ -64,12 +63,20 @@ async function send(path: string, options: FetchOptions): Promise<Response> {
       // A redirect leads to a login page: the viewer is signed out.
       redirect: 'manual',
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-      signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+      signal: withTimeout(signal, timeoutMs),
     })
   } catch (error) {
     if (signal?.aborted === true) throw error
     throw new ApiError('failed', 'NO_ANSWER', 'the dashboard server is not responding')
   }
+}
+
+/** `AbortSignal.any` holds its sources weakly, so a timeout among them may be collected before it fires. */
+function withTimeout(signal: AbortSignal | undefined, timeoutMs: number): AbortSignal {
+  const controller = new AbortController()
+  for (const source of [signal, AbortSignal.timeout(timeoutMs)])
+    source?.addEventListener('abort', () => controller.abort())
+  return controller.signal
 }
 
 async function readJson(response: Response): Promise<unknown> {
