@@ -88,6 +88,6 @@ test('an outbox exists if a worker declares it or it has messages, and another k
     .start()
   const expected = { hooks: true, mails: true, report: false, hoks: false }
   for (const [name, exists] of Object.entries(expected))
-    expect(await read(t.mill, `?outbox=${name}`), name).toMatchObject({ exists })
+    expect([name, await read(t.mill, `?outbox=${name}`)]).toMatchObject([name, { exists }])
   expect(await read(t.mill)).toMatchObject({ exists: true })
 })

@@ -74,7 +74,7 @@ const CASES: Record<string, readonly [(t: ManualSetup) => Promise<unknown>, obje
   'a refused run': [
     (t) =>
       runOnce(t, async (_input, run) => {
-        run.enqueue(defineJob('later'), undefined)
+        void run.enqueue(defineJob('later'), undefined)
         await run.sleep('nap', '1h')
       }),
     { refused: 1 },

@@ -45,7 +45,7 @@ test('a link to the runs with the same error opens that error', async () => {
     async fill(mill) {
       for (const error of ['often', 'often', 'often', 'rarely', 'rarely'])
         rare = (await mill.enqueue(mail, error)).id
-      await using worker = mill.worker().handle(mail, (error) => Promise.reject(new GiveUp(error)))
+      await using worker = mill.worker().handle(mail, (text) => Promise.reject(new GiveUp(text)))
       await worker.start()
       await until(async () => (await mill.jobs.count({ state: 'dead' })).value === 5)
     },
@@ -145,7 +145,7 @@ test('the header finds a stream that the page has not loaded, in any case', asyn
   const { page } = await show({ fill: (mill) => mill.publish(orders, 1) })
   await page.getByRole('combobox', { name: 'Find' }).fill('ORDE')
   await page.getByRole('option', { name: 'Stream orders' }).click()
-  await page.waitForURL('**/streams/orders')
+  await expect.poll(() => page.url()).toContain('/streams/orders')
 })
 
 test('long names leave all columns of the overview in view', async () => {

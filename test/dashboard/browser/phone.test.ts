@@ -52,6 +52,7 @@ test('long names can be read to their end, and hide no other name', async () => 
   await expectWhole(names.filter({ hasText: 'sync' }))
   await go('/outboxes')
   await page.getByRole('button', { name: 'Skip' }).tap()
+  expect(await page.getByRole('dialog').innerText()).toContain(LONG)
   await expectWhole(page.getByRole('dialog').getByText(LONG))
 })
 

@@ -11,7 +11,7 @@ const SOON = { timeout: 20_000 }
 
 test('a dead job that was retried elsewhere shows its new state, also on an open page', async () => {
   const { mill, page, go, sql } = await show()
-  const [{ id = '' } = {}] = await mill.enqueueMany(charge, orders(1))
+  const id = (await mill.enqueueMany(charge, orders(1)))[0]?.id ?? ''
   await fail(mill, 1, 'card declined')
   await sql.query(`update finished set finished_at = finished_at - interval '1 hour'`)
   const title = () => page.title()
@@ -29,7 +29,7 @@ test('a dead job that was retried elsewhere shows its new state, also on an open
 
 test('an action shows its result although a poll was in flight', async () => {
   const { mill, page, go } = await show()
-  const [{ id = '' } = {}] = await mill.enqueueMany(charge, orders(1), { delay: '1h' })
+  const id = (await mill.enqueueMany(charge, orders(1), { delay: '1h' }))[0]?.id ?? ''
   await go(`/jobs/${id}`)
   using held = gate()
   await page.route(
@@ -65,7 +65,7 @@ test('a part of a page that cannot be refreshed says so', async () => {
   await page.route('**/api/workers', (route) => route.abort())
   await page.getByText(/^A part of this page was not updated since/).waitFor()
   await page.unroute('**/api/workers')
-  await page.getByRole('alert').waitFor({ state: 'detached' })
+  await expect.poll(() => page.getByRole('alert').count(), SOON).toBe(0)
 })
 
 test('behind a load balancer, the next read shows an action of another process', async () => {

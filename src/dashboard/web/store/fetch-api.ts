@@ -29,7 +29,7 @@ let lastAction: string | null = null
 
 /** Behind a load balancer, the next request may reach a process that has not seen the action. */
 export function expireServerCaches(): void {
-  lastAction = Math.random().toString(36)
+  lastAction = crypto.getRandomValues(new Uint32Array(2)).join('-')
 }
 
 /** Calls the API, with POST if there is a body. Rejects with an `ApiError`. */
