@@ -48,6 +48,8 @@ test('a link to the runs with the same error opens that error', async () => {
       await using worker = mill.worker().handle(mail, (error) => Promise.reject(new GiveUp(error)))
       await worker.start()
       await until(async () => (await mill.jobs.count({ state: 'dead' })).value === 5)
+      // The job page has the link only once the worker has written its counts.
+      await until(async () => (await mill.jobs.rates({ last: '1h' })).kinds.length === 1)
     },
   })
   const opened = page.locator('.failures .detail pre')
