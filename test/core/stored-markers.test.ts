@@ -7,6 +7,7 @@ test('the phrases by which stored rows are found never change', () => {
     NOT_CALLED: 'the handler was not called: this worker cannot read the job',
     APPLIED_NOTE: 'options applied:',
     STALL_NOTE: 'the event loop of its worker was blocked',
+    DECLARED_LIMITS: 'declared limits: ',
     BY_LABEL: 'millrace migrate label',
     ALL_PAUSED: 'All queues were paused',
     FLEET_WORKER: 'fleet-',
