@@ -8,7 +8,7 @@ import type { Case, System } from './case.ts'
 import { CASES } from './cases.ts'
 import { parseFlushDelay } from './flush-delay.ts'
 import { HOSTED_CASES, HOT_PATHS_CASE } from './hosted-cases.ts'
-import { KEYED_COMMITS_CASE, ONE_KEY_CASE } from './key-cases.ts'
+import { EMPTY_JOBS_CASE, KEYED_COMMITS_CASE, ONE_KEY_CASE } from './key-cases.ts'
 import { lowRateCases } from './low-rate-cases.ts'
 import { poolerCases } from './pooler-cases.ts'
 import { createSoakCase } from './soak.ts'
@@ -111,6 +111,7 @@ function createCases(minutes?: number): readonly Case[] {
     HOT_PATHS_CASE,
     KEYED_COMMITS_CASE,
     ONE_KEY_CASE,
+    EMPTY_JOBS_CASE,
     ...lowRateCases(minutes ?? 1),
     ...poolerCases(minutes ?? 1),
     createSoakCase(minutes ?? 20),

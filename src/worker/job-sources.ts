@@ -15,6 +15,8 @@ import { probeSpaceOf } from './claim/plan/probes.ts'
 import { createReplicas } from './claim/loop/replicas.ts'
 import type { Replicas } from './claim/loop/replicas.ts'
 import { createScanPositions } from './claim/plan/scan-positions.ts'
+import type { ScanPosition } from './claim/plan/scan-positions.ts'
+import type { ClaimedRow } from './claimed-row.ts'
 import { queueOf } from '../core/stored-queue.ts'
 import type { StoredQueue } from '../core/stored-queue.ts'
 import type { HandledKind } from './handlers.ts'
@@ -41,6 +43,8 @@ export interface JobSources {
   changeQueues(): void
   /** A job may start now, whatever the claim loop believes. */
   markDue(queue: StoredQueue, dueAt: number): void
+  /** Where the next claim would start to look for jobs like this one. Not for batch handlers. */
+  scanPositionOf(row: ClaimedRow): ScanPosition
 }
 
 export interface JobSourcesOptions extends Pick<
@@ -80,18 +84,24 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
     onPolled: options.onPolled,
   })
 
+  /** Of the claimer for all kinds without a batch handler. */
+  let singles = { space: probeSpaceOf(setup, []), positions: createScanPositions() }
+
   function claimerFor(kinds: readonly HandledKind[], batches?: Batches): KindClaimer {
     const kindSlots = batches?.slots ?? slots
+    const space = probeSpaceOf(setup, kinds)
+    const positions = createScanPositions()
+    if (batches === undefined) singles = { space, positions }
     const kindClaimer = createClaimer({
       worker,
       clock,
       aheadMs: executor.aheadMs,
-      space: probeSpaceOf(setup, kinds),
+      space,
       served: setup.served,
       hasGroups: kinds.some(({ kind, batch }) => hasGroupOption(kind) || batch?.perGroup === true),
       limits,
       slots: kindSlots,
-      positions: createScanPositions(),
+      positions,
       lostClaims,
       admit: options.admit,
       events: executor.events,
@@ -185,6 +195,10 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
       limits.changeQueues()
       claimer = createClaimers()
       wakeup.wake()
+    },
+    scanPositionOf({ kind, queue, priority: level }) {
+      const kindSet = singles.space.kindSets.findIndex(({ kinds }) => kinds.includes(kind))
+      return singles.positions.of({ queue, level, kindSet })
     },
     markDue(queue, dueAt) {
       limits.waits.clear(queueOf(queue))

@@ -92,7 +92,7 @@ export const completeRun: Statement<
   'complete_run',
   `${COMPLETE_RUNS}
 select (1 / count(*))::int4 as applied, case when $is_pinned::boolean then ${RESTORE_PLANS} end as restored
-from deleted`,
+from completed`,
 )
 
 // Ends the session of a transaction whose run has ended in another way. The session is ours and no

@@ -4,6 +4,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import { createBatcher } from '../../../database/connections/batcher.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
+import { claimedAtOf } from '../../claimed-row.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
 import { announceSlots } from './limit-statements.ts'
 import type { LimitedQueues } from './limited-queues.ts'
@@ -62,11 +63,12 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
     Math.floor((time - createdAt) / GROUP_OFFER_INTERVAL_MS)
 
   // A worker prefetches only while other groups have room, so it does not take such a group again immediately.
-  function isTimeToOfferGroup({ queue, limitCheck, lease_ends_at, lease_ms }: ClaimedRow): boolean {
+  function isTimeToOfferGroup(row: ClaimedRow): boolean {
+    const { queue, limitCheck } = row
     return (
       limitCheck === undefined &&
       hasGroup(queue) &&
-      intervalAt(lease_ends_at - lease_ms) < intervalAt(clock.now()) &&
+      intervalAt(claimedAtOf(row)) < intervalAt(clock.now()) &&
       waits.wasFull(queue)
     )
   }

@@ -95,7 +95,9 @@ export const LEASE = 'greatest(lease_ms, 500)'
 
 interface TakeOptions {
   readonly limit?: string
-  readonly isLimited?: boolean
+  /** The value of `leases.limited_queue`. */
+  readonly limitedQueue?: string
+  readonly dueAt?: string
   /** The value of `leases.slot`. */
   readonly slot?: string | undefined
 }
@@ -113,7 +115,7 @@ interface TakeOptions {
 // earlier run 2 can still be in flight then.
 export const take = (
   leaseMs: string,
-  { limit = 'all', isLimited = false, slot }: TakeOptions = {},
+  { limit = 'all', limitedQueue, dueAt = 'due_at', slot }: TakeOptions = {},
 ): string => `
 deleted as (
   delete from millrace.ready
@@ -125,12 +127,12 @@ deleted as (
 leased as (
   insert into millrace.leases (
     job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, expires_at, lease_ms, run, failures, dedup_key,
-    claim${isLimited ? ', limited_queue' : ''}${slot === undefined ? '' : ', slot'}
+    claim${limitedQueue === undefined ? '' : ', limited_queue'}${slot === undefined ? '' : ', slot'}
   )
   select
     job_id, $worker::text, queue, kind, priority, ${NOW}, ${NOW} + ${leaseMs} * interval '1 millisecond',
-    due_at, expires_at, ${LEASE}, case when run < ${MAX_INT4} then run + 1 else 2 end, failures, dedup_key,
-    $claim::int${isLimited ? ', $queue::text' : ''}${slot === undefined ? '' : `, ${slot}`}
+    ${dueAt}, expires_at, ${LEASE}, case when run < ${MAX_INT4} then run + 1 else 2 end, failures, dedup_key,
+    $claim::int${limitedQueue === undefined ? '' : `, ${limitedQueue}`}${slot === undefined ? '' : `, ${slot}`}
   from deleted
   where (job_id = any (array(
     select l.job_id from millrace.leases l where l.job_id = any (array(select g.job_id from deleted g))

@@ -75,6 +75,7 @@ export function createCappedRuns<Run extends CappedRun>(
       else onDropped(run, false)
       return undefined
     },
+    some: (matches) => [main, ...waitLists.values()].some((list) => list.some(matches)),
     putBack(matches) {
       for (const list of [main, ...waitLists.values()]) list.putBack(matches)
     },

@@ -13,6 +13,7 @@ export interface WaitingRuns<Run extends WaitingRun> {
   addFirst(runs: readonly Run[]): void
   /** The next run that may start. Undefined if there is none. */
   next(now: number): Run | undefined
+  some(matches: (run: Run) => boolean): boolean
   /** Puts back the runs for which this is true. */
   putBack(matches: (run: Run) => boolean): void
   /** Removes a run that has not started. */
@@ -138,6 +139,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
       unscheduleSweep()
       return undefined
     },
+    some: (matches) => size > 0 && waiting.some((run) => run.isWaiting && matches(run)),
     putBack(matches) {
       putBack(matches)
       if (size === 0) unscheduleSweep()

@@ -1,0 +1,156 @@
+import { NOW, readyRow, statement } from '../../../database/statement.ts'
+import type { Statement } from '../../../database/statement.ts'
+import { startable } from '../../../jobs/inspect/explain/capacity-statements.ts'
+import { completing, selectResult } from '../../settle/complete-statements.ts'
+import type { CompleteParams } from '../../settle/complete-statements.ts'
+import type { SettleResult } from '../../settle/settle-statements.ts'
+import { IS_UNLOCKED } from '../../lease/locked-leases.ts'
+import { bodiesOf, LEASE, RESPONSE_COLUMNS, responseFrom, take } from '../send/claim-statements.ts'
+import type { ClaimDefaultParams, PackedJobs } from '../send/claim-statements.ts'
+
+export type HandOverParams = CompleteParams &
+  ClaimDefaultParams & {
+    /**
+     * A JSON object with the ids of the jobs whose successors may be leased. The value is `[]` for a message, and
+     * `[due time, id]` of the scan position for a job of a group.
+     */
+    readonly offers: string
+    readonly claim: number
+    readonly due_before: string
+    readonly now: string
+  }
+
+export interface HandOverResponse extends SettleResult, PackedJobs {
+  /** A JSON object with a `Predecessor` for the id of each leased job. */
+  readonly predecessors: string | null
+}
+
+/** `isOutranked`: a job of a higher priority is due, so the successor must not start. */
+export type Predecessor = readonly [id: string, isOutranked: boolean]
+
+const DUE_BEFORE = '$due_before::text::timestamptz'
+
+/** Whether the queue of the job `r` has a due job in one of these priorities. */
+const hasDueJob = (priorities: string): string => `(
+      select true from (${priorities}) p(level)
+      where (
+        select true from millrace.ready u
+        where u.queue = r.queue and u.priority = p.level and u.due_at <= ${DUE_BEFORE}
+        order by u.due_at, u.job_id
+        limit 1
+      )
+      limit 1
+    ) is not null`
+
+/** Locks the row `r` of the successor. It gets the slot of the run `o`, so it must have the same kind and queue. */
+const lockSuccessor = (tid: string, condition: string): string => `
+  cross join lateral (
+    select r.ctid as tid, r.job_id, r.queue, r.priority
+    from millrace.ready r
+    where r.ctid = ${tid} and (
+      r.kind = o.kind and r.queue = o.queue and r.run = 0 and r.slot is null
+      and (r.expires_at is null or r.expires_at > ${DUE_BEFORE}) and ${condition}
+    ) is true
+    for update skip locked
+  ) r`
+
+// Like `take_turns`, this decides from one snapshot, and replaces only a head that it has locked. It never deletes a head:
+// a concurrent `take_turns` that still sees the lease may have consumed the inbox row of a new message.
+const NEXT_MESSAGES = `
+messages as materialized (
+  select
+    r.tid, r.job_id, o.job_id as after_id, own.tid as line_tid, head.tid as head_tid, next.due_at as sent_due_at,
+    ${hasDueJob('select generate_series(0, r.priority - 1)')} as is_outranked
+  from offered o
+  cross join lateral (
+    select l.job_id, l.due_at
+    from millrace.outbox_line l
+    where l.kind = o.kind and l.key = o.dedup_key and not l.is_over and (l.job_id <> o.job_id) is true
+    order by l.position
+    limit 1
+  ) next
+  cross join lateral (
+    select l.ctid as tid from millrace.outbox_line l where l.job_id = o.job_id limit 1 for update skip locked
+  ) own
+  cross join lateral (
+    select h.ctid as tid
+    from millrace.outbox_heads h
+    where h.kind = o.kind and h.key = o.dedup_key and h.job_id = o.job_id
+    limit 1
+    for update skip locked
+  ) head
+  cross join lateral (select r.ctid as tid from ${readyRow('next.job_id')}) found${lockSuccessor('found.tid', "r.reason = 'line'")}
+  where o.mark_id is null and o.limited_queue is null and next.due_at <= ${DUE_BEFORE}
+),
+removed as (
+  delete from millrace.outbox_line where ctid = any (array(select line_tid from messages))
+),
+moved as (
+  update millrace.outbox_heads h
+  set job_id = (select jsonb_object_agg(head_tid, job_id) from messages) ->> h.ctid::text
+  where h.ctid = any (array(select head_tid from messages))
+)`
+
+// A group has no more leases afterwards than before, so this needs no lock of the queue. The capacity is counted after the
+// completions. A lease must not end before the one that it replaces, because claims count from `first_lease_end`.
+const NEXT_IN_GROUPS = `
+capacity as materialized (
+  select q.queue as limited_queue, c.queue, c.concurrency, c.tokens = 'infinity' and ${startable('c')} > 0 as has_room
+  from (select limited_queue as queue, array_agg(queue) as groups from offered where mark_id is not null group by 1) q
+  cross join lateral millrace.queue_capacity(q.queue, q.queue || q.groups, $now::text::timestamptz, false) c
+),
+in_groups as materialized (
+  select r.tid, r.job_id, o.job_id as after_id, o.limited_queue, next.due_at
+  from (
+    select distinct on (queue) *
+    from offered
+    where (queue in (select queue from capacity where has_room)) is true
+      and (limited_queue in (select queue from capacity where has_room and concurrency is null)) is true
+  ) o
+  cross join lateral (
+    select r.ctid as tid, r.due_at
+    from millrace.ready r
+    where r.queue = o.queue and r.priority = o.priority and (r.due_at, r.job_id) >= (o.mark_due, o.mark_id)
+      and r.due_at <= ${DUE_BEFORE}
+    order by r.due_at, r.job_id
+    limit 1
+  ) next${lockSuccessor(
+    'next.tid',
+    `r.dedup_key is null and ${NOW} + least(r.lease_ms, 2147483647) * interval '1 millisecond' >= o.lease_ends_at`,
+  )}
+  where not ${hasDueJob('select level from generate_series(0, 9) level where level <> r.priority')}
+)`
+
+const ofChosen = (column: string): string =>
+  `((select jsonb_object_agg(job_id, ${column}) from chosen) ->> job_id)`
+
+/**
+ * Like `complete_runs`, and leases the jobs that waited only for these runs. Anything unusual is left to a claim.
+ *
+ * - `offered` has the completed runs whose slots the worker has kept.
+ * - `messages` locks the next message of each outbox key. `removed` and `moved` give it the turn.
+ * - `capacity` checks that the concurrency of groups is still the only limit, and that it has room.
+ * - `in_groups` locks the first due job of each such group, unless priorities have to take turns there.
+ * - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it, so it keeps the due
+ *   time with which it was sent: otherwise each urgent job would send its key to the end of the queue.
+ */
+export const completeAndHandOver: Statement<HandOverParams, HandOverResponse> = statement(
+  'complete_and_hand_over',
+  `${completing(` and ${IS_UNLOCKED}`, ', priority, lease_ends_at, limited_queue')},
+offered as materialized (
+  select c.*, (mark ->> 0)::timestamptz as mark_due, (mark ->> 1) collate "C" as mark_id
+  from (select *, (select $offers::text::jsonb) -> job_id as mark from completed offset 0) c
+  where mark is not null
+),${NEXT_MESSAGES},${NEXT_IN_GROUPS},
+chosen as materialized (
+  select tid, job_id, after_id, null as limited_queue, case when is_outranked then sent_due_at else ${NOW} end as due_at, is_outranked
+  from messages
+  union all
+  select tid, job_id, after_id, limited_queue, due_at, false from in_groups
+),${bodiesOf('chosen')},${take(LEASE, { dueAt: `${ofChosen('due_at')}::timestamptz`, limitedQueue: ofChosen('limited_queue') })}
+select
+  result.*, ${RESPONSE_COLUMNS},
+  (select json_object_agg(job_id, json_build_array(after_id, is_outranked))::text from chosen) as predecessors${responseFrom('true')}
+cross join (${selectResult('(select count(*) from x)', ' and (job_id in (select after_id from messages)) is not true')}
+) result`,
+)
