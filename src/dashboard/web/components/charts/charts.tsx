@@ -86,7 +86,7 @@ export function Charts(props: { queue?: string }): VNode {
           {isTable ? 'Show as charts' : 'Show as tables'}
         </button>
       </div>
-      {error === null ? null : (
+      {error?.kind !== 'failed' ? null : (
         <p class="dead">
           The charts could not be {data === null ? 'loaded' : 'updated'}: {error.message}
         </p>
