@@ -13,8 +13,6 @@ export function toEntryResponse(
   entry: JournalEntry,
   { kind, seesPayloads, redaction }: EntryContext,
 ): EntryResponse {
-  const interruption = 'interruption' in entry ? entry.interruption : undefined
-  const error = 'error' in entry ? entry.error : (interruption ?? null)
   return {
     outcome: entry.outcome,
     at: entry.at.toISOString(),
@@ -36,12 +34,17 @@ export function toEntryResponse(
     attachment: seesPayloads
       ? redaction.document(entry.attachment, { kind, part: 'attachment' })
       : null,
-    error: errorWithStack(error, { kind, redaction }),
+    error: errorWithStack(errorOfEntry(entry), { kind, redaction }),
     // The note itself is only for viewers who see payloads.
     ...(entry.note?.startsWith(STALL_NOTE) === true && { wasBlocked: true }),
     ...(entry.outcome === 'rescheduled' &&
       entry.note?.startsWith(APPLIED_NOTE) === true && { hasAppliedOptions: true }),
   }
+}
+
+export function errorOfEntry(entry: JournalEntry): RecordedError | null {
+  if ('error' in entry) return entry.error
+  return ('interruption' in entry ? entry.interruption : null) ?? null
 }
 
 export function errorWithStack(

@@ -1,9 +1,11 @@
 import { MAX_FAILURE_GROUPS } from '../../core/counts.ts'
 import { sum } from '../../core/numbers.ts'
 import { UnknownJobError } from '../../errors.ts'
-import type { Mill, JobTexts } from '../../index.ts'
-import type { EntryResponse, JobResponse, JobPageResponse } from '../api-types/jobs.ts'
+import { errorKey } from '../../index.ts'
+import type { Mill, JobTexts, JournalEntry } from '../../index.ts'
+import type { JobResponse, JobPageResponse } from '../api-types/jobs.ts'
 import type { RouteContext } from '../route.ts'
+import { errorOfEntry } from './entry-response.ts'
 import { errorIdOf } from './failures-routes.ts'
 
 /** Throws `UnknownJobError`. */
@@ -20,7 +22,7 @@ export async function requireJob(mill: Mill, id: string): Promise<JobTexts> {
 /** Statistics of the job's kind for the last hour; null if it did not run. */
 export async function kindInLastHour(
   job: Pick<JobResponse, 'queue' | 'kind'>,
-  history: readonly EntryResponse[],
+  history: readonly JournalEntry[],
   { statsCache, redaction, byCause }: RouteContext & { readonly byCause: boolean },
 ): Promise<JobPageResponse['kind']> {
   const { kinds } = await statsCache.rates.get()
@@ -28,14 +30,16 @@ export async function kindInLastHour(
   if (rates === undefined) return null
   const { completed, failed, runMs, waitMs } = rates
   const hour = { completed: sum(completed), failed: sum(failed), runMs, waitMs }
-  const last = history.find(({ error }) => error !== null)?.error
-  if (last === undefined || last === null) return { ...hour, sameError: 0 }
+  const last = history.map(errorOfEntry).find((error) => error !== null)
+  if (last === undefined) return { ...hour, sameError: 0 }
   const { groups, isComplete } = await (
     byCause ? statsCache.failuresByCause : statsCache.failures
   ).get()
-  // Both are redacted, as the viewer sees them.
   const isWrapper = last.name === 'StepFailedError' || last.name === 'CallFailedError'
-  const id = errorIdOf(job.kind, byCause && isWrapper ? (last.causes?.[0] ?? last) : last)
+  const [cause, ...causes] = byCause && isWrapper ? (last.causes ?? []) : []
+  const stored = cause === undefined ? last : { ...cause, causes }
+  // Like the error of a group, it is reduced to its key first and redacted second. The order changes the text.
+  const id = errorIdOf(job.kind, redaction.error(errorKey(stored), job.kind))
   const same = groups.filter(
     ({ kind, error }) => errorIdOf(kind, redaction.error(error, kind)) === id,
   )
