@@ -91,6 +91,7 @@ const QUERIES: Readonly<Record<string, readonly string[]>> = {
   jobs: ['', 'state=dead'],
   'jobs/<id>': ['', 'full=true&byCause=true'],
   'kinds/options': ['kind=dead'],
+  'queues/exists': ['queue=outage'],
   'queues/next': ['queue=outage'],
   'queues/backlog': ['queue=outage'],
   'queues/decisions': ['queue=outage'],
