@@ -123,6 +123,15 @@ test('a selected job whose state has changed unseen is left alone, and the dialo
   expect(await storedIds(mill)).toEqual([early, late])
 })
 
+test('deleting some jobs of a list does not say that no job matches any more', async () => {
+  const { page } = await show({ at: '/jobs?state=dead', fill: (mill) => addDead(mill, 3) })
+  await page.getByRole('checkbox').nth(0).check()
+  await page.getByRole('checkbox').nth(1).check()
+  await button(page, 'Delete').click()
+  await button(page, 'Delete 2 jobs').click()
+  expect(await page.getByText(/^No \w+ job remains/).innerText()).toBe('No selected job remains.')
+})
+
 test('a bulk retry that is repeated after a lost response says that nothing was left', async () => {
   const { page } = await show({ at: '/jobs?state=dead', fill: (mill) => addDead(mill, 2) })
   await button(page, 'Select all matching jobs').click()

@@ -199,7 +199,9 @@ function Remains({ rest, bulk }: { rest: CountState; bulk: Bulk }): VNode | null
   return (
     <div role="status">
       {matched === 0 ? (
-        <p>No matching job remains.</p>
+        <p>
+          {bulk.selected === undefined ? 'No matching job remains.' : 'No selected job remains.'}
+        </p>
       ) : (
         <p class="retrying">
           {pluralize(matched, 'matching job')} {matched === 1 ? 'remains' : 'remain'}.{' '}
