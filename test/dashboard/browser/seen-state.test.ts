@@ -110,6 +110,21 @@ test('the dialog for defaults keeps its text when the server refuses it', async 
   await expect.poll(async () => (await queueOf(mill))?.defaults).toEqual({ timeout: '1m' })
 })
 
+test('a refusal shows its time as the rest of the page does', async () => {
+  const { mill, page } = await show({ at: '/queues/sync', fill })
+  await button(page, 'Pause queue').click()
+  await mill.queues.pause('sync', { by: 'bob' })
+  await confirm(page, 'Pause queue')
+  expect(await outcome(page)).toMatch(/paused by bob since (\w+ )?\d\d:\d\d/)
+
+  await page.keyboard.press('Escape')
+  await button(page, 'Resume queue').click()
+  await button(page, 'Pause it again').hover()
+  await mill.queues.pause('sync', { by: 'eve' })
+  await button(page, 'Pause it again').click()
+  await page.locator('.notice', { hasText: /paused by eve since (\w+ )?\d\d:\d\d/ }).waitFor()
+})
+
 test('resuming a queue keeps its hold, and pausing it again keeps the reason', async () => {
   const { mill, page } = await show({
     at: '/queues/sync',

@@ -1,8 +1,10 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { formatTimestamps } from '../format/moment.ts'
 import { showFailure } from '../store/notice.ts'
 import { useAction } from '../store/use-action.ts'
 import { ErrorMessage } from './fields.tsx'
+import { useTimeContext } from './time.tsx'
 
 interface DialogProps {
   readonly title: string
@@ -43,6 +45,7 @@ export function FormDialog(props: FormDialogProps): VNode {
   const { title, close, action, isDisabled, isDangerous = false } = props
   const form = useRef<HTMLFormElement>(null)
   const [error, setError] = useState<string | null>(null)
+  const timeContext = useTimeContext()
   // The operator may have closed the dialog while the request was in flight.
   const { isBusy, run } = useAction((message) =>
     form.current === null ? showFailure(message) : setError(message),
@@ -59,7 +62,7 @@ export function FormDialog(props: FormDialogProps): VNode {
     <Dialog title={title} close={close}>
       <form ref={form} onSubmit={onSubmit} onClick={ignoreSecondClick}>
         {props.children}
-        <ErrorMessage>{error}</ErrorMessage>
+        <ErrorMessage>{error && formatTimestamps(error, timeContext)}</ErrorMessage>
         <DialogActions close={close}>
           {action === null ? null : (
             <button

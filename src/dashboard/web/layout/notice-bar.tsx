@@ -1,6 +1,8 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
+import { useTimeContext } from '../components/time.tsx'
+import { formatTimestamps } from '../format/moment.ts'
 import { formatError } from '../store/mutate.ts'
 import { notice, showFailure } from '../store/notice.ts'
 import { useValue } from '../store/value.ts'
@@ -12,6 +14,7 @@ const LONG_TIMEOUT_MS = 20_000
 /** Shows the result of the last action, and how to undo it. It overlays the page, so that nothing moves. */
 export function NoticeBar(): VNode {
   const current = useValue(notice)
+  const timeContext = useTimeContext()
   // The notice stays while the pointer or the focus is on it. A new notice has neither.
   const [held, setHeld] = useState<typeof current>(null)
   useEffect(() => {
@@ -35,7 +38,9 @@ export function NoticeBar(): VNode {
     >
       {current === null ? null : (
         <>
-          <span>{current.text}</span>
+          <span>
+            {current.isError === true ? formatTimestamps(current.text, timeContext) : current.text}
+          </span>
           {current.undo === undefined ? null : (
             <button type="button" onClick={runUndo}>
               {current.undo.label}
