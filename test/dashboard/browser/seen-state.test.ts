@@ -110,6 +110,15 @@ test('the dialog for defaults keeps its text when the server refuses it', async 
   await expect.poll(async () => (await queueOf(mill))?.defaults).toEqual({ timeout: '1m' })
 })
 
+test('the dialog for all queues says so when someone else has paused them', async () => {
+  const { mill, page } = await show({ at: '/queues', fill })
+  await button(page, 'Pause all queues').click()
+  await button(page, 'Pause 1 queue').waitFor()
+  await mill.queues.pause('sync')
+  const status = page.getByRole('dialog').getByRole('status').filter({ hasNotText: 'will wait' })
+  expect(await status.innerText()).toBe('All queues are paused already.')
+})
+
 test('a refusal shows its time as the rest of the page does', async () => {
   const { mill, page } = await show({ at: '/queues/sync', fill })
   await button(page, 'Pause queue').click()

@@ -18,6 +18,11 @@ type Verb = 'Pause' | 'Resume'
 
 const MAX_NAMES = 8
 
+const NO_QUEUES: Readonly<Record<Verb, string>> = {
+  Pause: 'All queues are paused already.',
+  Resume: 'They have been resumed already.',
+}
+
 export function AllQueuesButtons({ of }: { of: QueuesResponse | null }): VNode | null {
   if (!useMayOperate() || of === null) return null
   const button = (verb: Verb, Dialog: (props: DialogProps) => VNode): VNode => (
@@ -108,7 +113,7 @@ function AllQueuesDialog({ verb, of, queues, send, close }: AllQueuesDialogProps
         {queues === null ? (
           'Counting…'
         ) : queues.length === 0 ? (
-          'There is no such queue.'
+          NO_QUEUES[verb]
         ) : (
           <>
             <Names of={queues} />: {pluralize(due, 'due job')}
