@@ -8,6 +8,8 @@ import type { Namespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
 import { pruneMessages, skipHalted } from '../../../src/outbox/outbox-admin-statements.ts'
 import { endedHeads, takeTurns } from '../../../src/outbox/turn-statements.ts'
+import { completeAndHandOver } from '../../../src/worker/claim/hand-over/hand-over-statements.ts'
+import { defaultParams, initialDefaults } from '../../../src/worker/claim/send/claim-response.ts'
 import { setup } from '../../support/mill.ts'
 import { analyzedPlanOf, indexesOf, nodesOf, planOf, planViolations } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
@@ -24,7 +26,28 @@ interface Sample {
 const keys = JSON.stringify(
   Array.from({ length: 200 }, (_, nth) => ({ kind: 'mails', key: `key ${nth}` })),
 )
+const handOver = (ids: readonly string[], mark: readonly string[]) => ({
+  fates: JSON.stringify(ids.map((id) => ({ id, run: 1 }))),
+  offers: JSON.stringify(Object.fromEntries(ids.map((id) => [id, mark]))),
+  ...defaultParams(initialDefaults({ queues: [], kindSets: [], queueCaps: new Map() })),
+  worker: 'worker',
+  claim: 1,
+  due_before: now,
+  now,
+})
 const SAMPLES: readonly Sample[] = [
+  {
+    query: (namespace) => bind(completeAndHandOver, handOver(['01R'], []), namespace),
+    reads: [
+      'leases_pkey',
+      'outbox_line_order',
+      'outbox_line_pkey',
+      'outbox_heads_pkey',
+      'ready_pkey',
+      'ready_claim',
+      'jobs_pkey',
+    ],
+  },
   {
     query: (namespace) => bind(takeTurns, { keys, most: 200, hint_until: now, now }, namespace),
     reads: [
@@ -92,6 +115,27 @@ test('take_turns reads its own parts once, even if it was planned for empty tabl
   const nodes = [...nodesOf(await analyzedPlanOf(t.sql, 'force_generic_plan', query))]
   const parts = nodes.filter((node) => ['CTE Scan', 'Tid Scan'].includes(node['Node Type']))
   expect(Math.max(...parts.map((node) => node['Actual Loops'] ?? 0))).toBe(1)
+})
+
+test('complete_and_hand_over reads each of its rows a few times, even if it was planned for empty tables', async () => {
+  await using t = await setup()
+  await t.sql.query(`analyze ${TABLES}`)
+  await fill(t.sql, 1_000)
+  const { rows } = await t.sql.query<{ job_id: string }>(`
+    with taken as (delete from ready where reason is null returning *)
+    insert into leases (job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, lease_ms, run, failures, dedup_key)
+    select job_id, 'worker', queue, kind, priority, due_at, due_at, due_at, lease_ms, 1, 0, dedup_key from taken
+    returning job_id`)
+  await t.sql.query(settingsSql(PLAN_SETTINGS, 'set'))
+  const params = handOver(
+    rows.map((row) => row.job_id),
+    [],
+  )
+  const query = bind(completeAndHandOver, params, createNamespace(t.schema))
+  const nodes = [...nodesOf(await analyzedPlanOf(t.sql, 'force_generic_plan', query))]
+  const reads = nodes.map((node) => (node['Actual Loops'] ?? 0) * (node['Actual Rows'] ?? 0))
+  expect(Math.max(...reads)).toBeGreaterThanOrEqual(rows.length)
+  expect(Math.max(...reads)).toBeLessThanOrEqual(10 * rows.length)
 })
 
 interface PlanContext {

@@ -109,6 +109,8 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
   async outboxes({ mill, drained, advance }) {
     for (const number of [1, 1, 2]) await mill.send(message, number)
     await mill.enqueue(defineJob('message', { input }), 1)
+    // Only a message that has waited hands over to the next one.
+    await advance(1_000)
     await mill
       .worker()
       .deliver(message, () => {})

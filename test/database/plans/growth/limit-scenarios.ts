@@ -27,6 +27,16 @@ const order = defineJob('order', {
 const LONG_TEXT = 'x'.repeat(80_000)
 
 export const LIMIT_SCENARIOS: Scenarios = {
+  async 'a backlog in a serial group'({ mill, drained }) {
+    const limits = { perGroup: { concurrency: 1 } }
+    const kind = defineJob('limited', { queue: 'limited', group: 'large', limits })
+    await mill.enqueueMany(kind, [undefined, undefined, undefined])
+    await mill
+      .worker()
+      .handle(kind, () => undefined)
+      .start()
+    await drained()
+  },
   async 'a worker on a queue with priority before groups'({ mill, drained }) {
     const kind = defineJob('limited', {
       queue: 'limited',
