@@ -1,7 +1,7 @@
 import type { Runner } from '../../database/connections/executor.ts'
 import { newJobRow } from '../enqueue/new-job.ts'
 import type { EnqueueResult } from '../job.ts'
-import { writeKeyedJob } from './insert-statements.ts'
+import { enqueueKeyedJob } from './insert-statements.ts'
 import { timingParams } from './keyed-context.ts'
 import type { KeyedContext } from './keyed-context.ts'
 import { enqueueOneKeyed } from './keyed-enqueue.ts'
@@ -26,7 +26,7 @@ export async function enqueueInTransaction(
   // The server's result would not tell a repeated id from a new one.
   if (job.hasCustomId) return enqueueOneKeyed(job, runner, context)
   const { payload, ...fields } = newJobRow(withRules(job))
-  const [row] = await runner.run(writeKeyedJob, {
+  const [row] = await runner.run(enqueueKeyedJob, {
     job: JSON.stringify({ ...fields, dedup_key: job.keyed.key }),
     payload,
     mode: JSON.stringify(modeOf(job)),

@@ -66,12 +66,15 @@ export const TIMING_ARGUMENTS =
   '$now::text::timestamptz, $asked_at::text::timestamptz, $may_defer::boolean, $hint_until::text::timestamptz'
 
 // Inserts or merges one job. `job_id` is null if it has only locked the key, and the client has to decide.
-export const writeKeyedJob: Statement<
+export const enqueueKeyedJob: Statement<
   Omit<KeyedInsertParams, 'asks'> & { job: string; payload: string; mode: string },
   { job_id: string | null; is_replaced: boolean }
 > = statement(
-  'write_keyed_job',
-  `select * from millrace.write_keyed_job($job::text::jsonb, $payload::text::json, $mode::text::jsonb, ${TIMING_ARGUMENTS})`,
+  'enqueue_keyed_job',
+  `
+select * from millrace.enqueue_keyed_job(
+  $job::text, $payload::text, $mode::text, $now::text, $asked_at::text, $may_defer::boolean, $hint_until::text
+)`,
 )
 
 // Inserts jobs whose keys are free. A job that is not inserted has found another with its key, or its id was enqueued

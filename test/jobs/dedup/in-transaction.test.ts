@@ -133,6 +133,19 @@ test('a new key and a duplicate take one round trip with every rule', async () =
   }
 })
 
+test('a free key is looked up only once before its insert', async () => {
+  await using t = await manualSetup()
+  const sync = defineJob('sync', { input: typed<string>(), dedup: (key) => key })
+  const count = "select pg_stat_get_xact_numscans('ready_key'::regclass)::int as searches"
+  await t.sql.query('begin')
+  const [before] = (await t.sql.query(count)).rows
+  await t.mill.in(t.sql).enqueue(sync, 'a')
+  const [after] = (await t.sql.query(count)).rows
+  await t.sql.query('commit')
+  // The second search is that of `on conflict`.
+  expect(after.searches - before.searches).toBe(2)
+})
+
 test('a debounce in one transaction is due exactly one window after its last call', async () => {
   await using t = await manualSetup()
   const save = defineJob('save', { dedup: { key: 'a', debounce: '1m' } })
