@@ -126,6 +126,10 @@ test.each(['listen', 'poll'] as const)(
     busy.runs.end('a0')
     await until(() => busy.runs.running.includes('urgent'))
     await t.idle()
+    const { rows } = await t.sql.query(
+      `select max(due_at) - min(due_at) < '1 s' as is_close from ready where due_at < 'infinity'`,
+    )
+    expect(rows).toEqual([{ is_close: true }])
     busy.runs.end('urgent')
     await until(() => busy.order.length >= 5)
     expect(busy.order).toEqual(['a1', 'urgent', 'a2', 'a3', 'job1'])
@@ -233,6 +237,61 @@ test.each([
   }
   expect(new Set(runs.started.map(key)).size).toBe(keys.length)
   expect(chained.size).toBeGreaterThan(3)
+})
+
+test('keys take no more slots because an urgent job of another worker stays due', async () => {
+  await using t = await manualReplicas()
+  await t.mill.enqueue(defineJob('foreign'), undefined, { priority: 1 })
+  await sendAll(
+    t,
+    range(12).flatMap((n) => ['a', 'b', 'c', 'd'].map((each) => `${each}${n}`)),
+  )
+  using runs = heldRuns()
+  await t.mill
+    .worker({ concurrency: 2, ahead: 0 })
+    .deliver(hooks, (name) => runs.hold(name))
+    .handle(job, (name) => runs.hold(name))
+    .start()
+  await until(() => runs.running.length === 2)
+  await t.pass(10)
+  await t.mill.enqueue(job, 'job')
+  while (!runs.started.includes('job')) {
+    await t.pass(100)
+    runs.end()
+    await until(() => runs.running.length === 2)
+  }
+  expect(runs.started.indexOf('job')).toBeLessThan(14)
+})
+
+test('a key gives up its slot if long runs have all others for five seconds', async () => {
+  await using t = await manualReplicas()
+  await sendAll(t, named('a', 20))
+  using busy = await busyWorker(t, () => t.clock.advance(1_000))
+  busy.runs.end('a0')
+  await until(() => busy.order.includes('job1'))
+  expect(busy.order).toEqual(['a1', 'a2', 'a3', 'a4', 'a5', 'job1'])
+})
+
+test('prefetched jobs that wait too long go back, although a key keeps passing them', async () => {
+  await using t = await manualReplicas()
+  await sendAll(t, named('a', 20))
+  using runs = heldRuns()
+  await t.mill
+    .worker({ concurrency: 2, ahead: 20 })
+    .deliver(hooks, (name) => runs.hold(name))
+    .handle(job, (name) => (name.startsWith('quick') ? undefined : runs.hold(name)))
+    .start()
+  await until(() => runs.running.includes('a0'))
+  await t.mill.enqueueMany(job, named('quick', 50))
+  await t.completed(50)
+  await t.mill.enqueueMany(job, named('slow', 20))
+  await until(async () => (await countOf(t.sql, 'leases')) > 20)
+  for (const _ of range(6)) {
+    await t.pass(200)
+    for (const name of runs.running) runs.end(name)
+  }
+  await t.idle()
+  expect(await countOf(t.sql, `ready where reason = 'release'`)).toBeGreaterThan(0)
 })
 
 test('a successor that is delayed, cancelled or in another queue is not started for its predecessor', async () => {

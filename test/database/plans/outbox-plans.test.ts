@@ -26,9 +26,9 @@ interface Sample {
 const keys = JSON.stringify(
   Array.from({ length: 200 }, (_, nth) => ({ kind: 'mails', key: `key ${nth}` })),
 )
-const handOver = (ids: readonly string[], mark: readonly string[]) => ({
+const handOver = (ids: readonly string[]) => ({
   fates: JSON.stringify(ids.map((id) => ({ id, run: 1 }))),
-  offers: JSON.stringify(Object.fromEntries(ids.map((id) => [id, mark]))),
+  offers: JSON.stringify(Object.fromEntries(ids.map((id) => [id, { has_share: true }]))),
   ...defaultParams(initialDefaults({ queues: [], kindSets: [], queueCaps: new Map() })),
   worker: 'worker',
   claim: 1,
@@ -37,7 +37,7 @@ const handOver = (ids: readonly string[], mark: readonly string[]) => ({
 })
 const SAMPLES: readonly Sample[] = [
   {
-    query: (namespace) => bind(completeAndHandOver, handOver(['01R'], []), namespace),
+    query: (namespace) => bind(completeAndHandOver, handOver(['01R']), namespace),
     reads: [
       'leases_pkey',
       'outbox_line_order',
@@ -127,10 +127,7 @@ test('complete_and_hand_over reads each of its rows a few times, even if it was 
     select job_id, 'worker', queue, kind, priority, due_at, due_at, due_at, lease_ms, 1, 0, dedup_key from taken
     returning job_id`)
   await t.sql.query(settingsSql(PLAN_SETTINGS, 'set'))
-  const params = handOver(
-    rows.map((row) => row.job_id),
-    [],
-  )
+  const params = handOver(rows.map((row) => row.job_id))
   const query = bind(completeAndHandOver, params, createNamespace(t.schema))
   const nodes = [...nodesOf(await analyzedPlanOf(t.sql, 'force_generic_plan', query))]
   const reads = nodes.map((node) => (node['Actual Loops'] ?? 0) * (node['Actual Rows'] ?? 0))

@@ -10,15 +10,17 @@ import type { ClaimDefaultParams, PackedJobs } from '../send/claim-statements.ts
 
 export type HandOverParams = CompleteParams &
   ClaimDefaultParams & {
-    /**
-     * A JSON object with the ids of the jobs whose successors may be leased. The value is `[]` for a message, and
-     * `[due time, id]` of the scan position for a job of a group.
-     */
+    /** A JSON object with `OfferParams` for the id of each job whose successor may be leased. */
     readonly offers: string
     readonly claim: number
     readonly due_before: string
     readonly now: string
   }
+
+/** For a message: see `KeyShares`. For a job of a group: the scan position. */
+export type OfferParams =
+  | { readonly has_share: boolean }
+  | { readonly mark_due: string; readonly mark_id: string }
 
 export interface HandOverResponse extends SettleResult, PackedJobs {
   /** A JSON object with a `Predecessor` for the id of each leased job. */
@@ -59,7 +61,8 @@ const lockSuccessor = (tid: string, condition: string): string => `
 const NEXT_MESSAGES = `
 messages as materialized (
   select
-    r.tid, r.job_id, o.job_id as after_id, own.tid as line_tid, head.tid as head_tid, next.due_at as sent_due_at,
+    r.tid, r.job_id, o.job_id as after_id, own.tid as line_tid, head.tid as head_tid, o.has_share,
+    r.queue, r.priority, next.due_at as sent_due_at,
     ${hasDueJob('select generate_series(0, r.priority - 1)')} as is_outranked
   from offered o
   cross join lateral (
@@ -121,6 +124,14 @@ in_groups as materialized (
   where not ${hasDueJob('select level from generate_series(0, 9) level where level <> r.priority')}
 )`
 
+// Before the first due job of its priority, but no earlier than that: the age of the queue must not jump.
+const KEPT_DUE_TIME = `greatest(r.sent_due_at, coalesce((
+      select u.due_at - interval '1 millisecond' from millrace.ready u
+      where u.queue = r.queue and u.priority = r.priority and u.due_at <= ${DUE_BEFORE}
+      order by u.due_at, u.job_id
+      limit 1
+    ), ${NOW}))`
+
 const ofChosen = (column: string): string =>
   `((select jsonb_object_agg(job_id, ${column}) from chosen) ->> job_id)`
 
@@ -131,20 +142,24 @@ const ofChosen = (column: string): string =>
  * - `messages` locks the next message of each outbox key. `removed` and `moved` give it the turn.
  * - `capacity` checks that the concurrency of groups is still the only limit, and that it has room.
  * - `in_groups` locks the first due job of each such group, unless priorities have to take turns there.
- * - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it, so it keeps the due
- *   time with which it was sent: otherwise each urgent job would send its key to the end of the queue.
+ * - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it. A key with a share then
+ *   keeps its position, or each urgent job would send it to the end of the queue.
  */
 export const completeAndHandOver: Statement<HandOverParams, HandOverResponse> = statement(
   'complete_and_hand_over',
   `${completing(` and ${IS_UNLOCKED}`, ', priority, lease_ends_at, limited_queue')},
 offered as materialized (
-  select c.*, (mark ->> 0)::timestamptz as mark_due, (mark ->> 1) collate "C" as mark_id
-  from (select *, (select $offers::text::jsonb) -> job_id as mark from completed offset 0) c
-  where mark is not null
+  select
+    c.*, (offer -> 'has_share')::boolean as has_share, (offer ->> 'mark_due')::timestamptz as mark_due,
+    (offer ->> 'mark_id') collate "C" as mark_id
+  from (select *, (select $offers::text::jsonb) -> job_id as offer from completed offset 0) c
+  where offer is not null
 ),${NEXT_MESSAGES},${NEXT_IN_GROUPS},
 chosen as materialized (
-  select tid, job_id, after_id, null as limited_queue, case when is_outranked then sent_due_at else ${NOW} end as due_at, is_outranked
-  from messages
+  select
+    tid, job_id, after_id, null as limited_queue,
+    case when is_outranked and has_share then ${KEPT_DUE_TIME} else ${NOW} end as due_at, is_outranked
+  from messages r
   union all
   select tid, job_id, after_id, limited_queue, due_at, false from in_groups
 ),${bodiesOf('chosen')},${take(LEASE, { dueAt: `${ofChosen('due_at')}::timestamptz`, limitedQueue: ofChosen('limited_queue') })}

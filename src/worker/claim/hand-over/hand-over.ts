@@ -21,7 +21,7 @@ import type { ClaimDefaults } from '../send/claim-response.ts'
 import { latestDueTime } from '../send/claim-sender.ts'
 import type { LostClaims } from '../send/lost-claims.ts'
 import { completeAndHandOver } from './hand-over-statements.ts'
-import type { HandOverResponse, Predecessor } from './hand-over-statements.ts'
+import type { HandOverResponse, OfferParams, Predecessor } from './hand-over-statements.ts'
 import { createKeyShares, MAX_CHAIN_MS } from './shares.ts'
 
 /**
@@ -112,7 +112,8 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       return false
     if (isLastChance(row)) return isInTime(row, now) && hasRoom(row, false)
     const usable = Math.min(setup.concurrency, ...slots.caps.of(row).map(({ max }) => max))
-    return shares.request(row, usable, now) || (isInTime(row, now) && hasRoom(row, true))
+    const state = { slots: usable, hasRoom: hasRoom(row, true), now }
+    return shares.request(row, state) || (isInTime(row, now) && state.hasRoom)
   }
 
   function keepsSlot(run: EndedRun): boolean {
@@ -139,10 +140,10 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
     return offer?.run === settlement ? offer : undefined
   }
 
-  function markOf({ run }: Offer): readonly [string, readonly string[]] {
-    if (!run.isLimited) return [run.id, []]
-    const { due, id } = options.scanPositionOf(run.row)
-    return [run.id, [positionText(due), id]]
+  function entryOf({ run: { id, row, isLimited } }: Offer): readonly [string, OfferParams] {
+    if (!isLimited) return [id, { has_share: shares.has(row) }]
+    const position = options.scanPositionOf(row)
+    return [id, { mark_due: positionText(position.due), mark_id: position.id }]
   }
 
   function assign(response: HandOverResponse | undefined, rows: readonly ClaimedRow[]): void {
@@ -173,7 +174,7 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       const results = await lane.run(completeAndHandOver, {
         ...updatesAt(now, batch),
         ...defaultParams(defaults),
-        offers: JSON.stringify(Object.fromEntries(open.map(markOf))),
+        offers: JSON.stringify(Object.fromEntries(open.map(entryOf))),
         worker,
         claim,
         due_before: instantText(latestDueTime(now, executor.aheadMs())),
@@ -213,7 +214,7 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
         return false
       }
       offers.delete(row.job_id)
-      shares.pass(row, offer.successor)
+      shares.pass(row, offer.successor, clock.now())
       options.dispatch([offer.successor], offer.run.isLimited)
       return true
     },

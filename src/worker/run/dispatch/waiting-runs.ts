@@ -51,6 +51,8 @@ export function createWaitingRuns<Run extends WaitingRun>(
   let size = 0
   // How long the list was at the last sweep: the runs before that index have waited since then.
   let lengthAtLastSweep = 0
+  // Except those before this index, which were added at the front since.
+  let firstOld = 0
   let cancelSweep: (() => void) | undefined
 
   function remove(run: Run): void {
@@ -85,6 +87,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   function compact(): void {
     waiting = waiting.slice(head)
     lengthAtLastSweep = Math.max(0, lengthAtLastSweep - head)
+    firstOld = Math.max(0, firstOld - head)
     head = 0
   }
 
@@ -94,13 +97,14 @@ export function createWaitingRuns<Run extends WaitingRun>(
 
   function sweep(): void {
     cancelSweep = undefined
-    for (const run of waiting.slice(head, Math.max(head, lengthAtLastSweep))) drop(run, false)
+    for (const run of waiting.slice(Math.max(head, firstOld), lengthAtLastSweep)) drop(run, false)
     scheduleSweep()
   }
 
   function scheduleSweep(): void {
     if (size === 0 || cancelSweep !== undefined) return
     lengthAtLastSweep = waiting.length
+    firstOld = 0
     cancelSweep = clock.after(MAX_WAIT_MS, sweep)
   }
 
@@ -118,10 +122,10 @@ export function createWaitingRuns<Run extends WaitingRun>(
     },
     addFirst(runs) {
       for (const run of runs) run.isWaiting = true
-      waiting = [...runs, ...waiting.slice(head)]
-      head = 0
-      // The next sweep takes none for older than they are.
-      lengthAtLastSweep = 0
+      compact()
+      waiting = [...runs, ...waiting]
+      firstOld += runs.length
+      lengthAtLastSweep += runs.length
       size += runs.length
       scheduleSweep()
     },
