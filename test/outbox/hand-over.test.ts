@@ -81,14 +81,18 @@ async function busyWorker(
   return { worker, order, runs, [Symbol.dispose]: runs.endAll }
 }
 
-test('a key does not wait for the backlog of its queue', async () => {
-  await using t = await manualReplicas()
-  await sendAll(t, named('a', 20))
-  using busy = await busyWorker(t, () => undefined)
-  busy.runs.end('a0')
-  await until(() => busy.order.length >= 20)
-  expect(busy.order).toEqual([...named('a', 20).slice(1), 'job1'])
-})
+test.each([false, true])(
+  'a key does not wait for the backlog of its queue, with a limit for groups: %s',
+  async (hasLimit) => {
+    await using t = await manualReplicas()
+    if (hasLimit) await t.mill.queues.limit('default', { perGroup: { concurrency: 1 } })
+    await sendAll(t, named('a', 20))
+    using busy = await busyWorker(t, () => undefined)
+    busy.runs.end('a0')
+    await until(() => busy.order.length >= 20)
+    expect(busy.order).toEqual([...named('a', 20).slice(1), 'job1'])
+  },
+)
 
 test('a key keeps its slot while the jobs that end with it fail or have results', async () => {
   await using t = await manualReplicas()
@@ -170,6 +174,20 @@ test('a prefetched job of a higher priority starts first, and other prefetched j
   runs.end('urgent2')
   await until(() => runs.started.length === 7)
   expect(runs.started.slice(4)).toEqual(['a1', 'later0', 'a2'])
+})
+
+test('messages pay for a rate', async () => {
+  await using t = await manualReplicas()
+  await t.mill.queues.limit('default', { rate: { limit: 1, per: '1h' } })
+  await sendAll(t, named('a', 3))
+  const seen: string[] = []
+  await t.mill
+    .worker()
+    .deliver(hooks, (name) => void seen.push(name))
+    .start()
+  await t.completed(1)
+  await t.idle()
+  expect(seen).toEqual(['a0'])
 })
 
 const STOPS: Readonly<Record<string, (t: ManualReplicas, worker: Worker) => unknown>> = {

@@ -1,4 +1,4 @@
-import { NOW, readyRow, statement } from '../../../database/statement.ts'
+import { MAX_INT4, NOW, readyRow, statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import { startable } from '../../../jobs/inspect/explain/capacity-statements.ts'
 import { completing, selectResult } from '../../settle/complete-statements.ts'
@@ -44,7 +44,10 @@ const hasDueJob = (priorities: string): string => `(
       limit 1
     ) is not null`
 
-/** Locks the row `r` of the successor. It gets the slot of the run `o`, so it must have the same kind and queue. */
+/**
+ * Locks the row `r` of the successor. It gets the slot of the run `o`, so it must have the same kind and queue. A limited lease
+ * must not end before the one that it replaces, because claims count from `first_lease_end`.
+ */
 const lockSuccessor = (tid: string, condition: string): string => `
   cross join lateral (
     select r.ctid as tid, r.job_id, r.queue, r.priority
@@ -52,9 +55,22 @@ const lockSuccessor = (tid: string, condition: string): string => `
     where r.ctid = ${tid} and (
       r.kind = o.kind and r.queue = o.queue and r.run = 0 and r.slot is null
       and (r.expires_at is null or r.expires_at > ${DUE_BEFORE}) and ${condition}
+      and (o.limited_queue is null or ${NOW} + least(r.lease_ms, ${MAX_INT4}) * interval '1 millisecond' >= o.lease_ends_at)
     ) is true
     for update skip locked
   ) r`
+
+// A queue or group has no more leases afterwards than before, so this needs no lock. It counts after the completions.
+const CAPACITY = `
+capacity as materialized (
+  select c.queue, c.concurrency
+  from (select limited_queue as queue, array_agg(queue) as names from offered where limited_queue is not null group by 1) q
+  cross join lateral millrace.queue_capacity(q.queue, q.queue || q.names, $now::text::timestamptz, false) c
+  where c.tokens = 'infinity' and ${startable('c')} > 0
+)`
+
+const hasNoLimit = (name: string): string =>
+  `(${name} in (select queue from capacity where concurrency is null)) is true`
 
 // Like `take_turns`, this decides from one snapshot, and replaces only a head that it has locked. It never deletes a head:
 // a concurrent `take_turns` that still sees the lease may have consumed the inbox row of a new message.
@@ -62,7 +78,7 @@ const NEXT_MESSAGES = `
 messages as materialized (
   select
     r.tid, r.job_id, o.job_id as after_id, own.tid as line_tid, head.tid as head_tid, o.has_share,
-    r.queue, r.priority, next.due_at as sent_due_at,
+    o.limited_queue, r.queue, r.priority, next.due_at as sent_due_at,
     ${hasDueJob('select generate_series(0, r.priority - 1)')} as is_outranked
   from offered o
   cross join lateral (
@@ -83,7 +99,8 @@ messages as materialized (
     for update skip locked
   ) head
   cross join lateral (select r.ctid as tid from ${readyRow('next.job_id')}) found${lockSuccessor('found.tid', "r.reason = 'line'")}
-  where o.mark_id is null and o.limited_queue is null and next.due_at <= ${DUE_BEFORE}
+  where o.mark_id is null and next.due_at <= ${DUE_BEFORE}
+    and (o.limited_queue is null or ${hasNoLimit('o.limited_queue')} and ${hasNoLimit('o.queue')})
 ),
 removed as (
   delete from millrace.outbox_line where ctid = any (array(select line_tid from messages))
@@ -94,21 +111,13 @@ moved as (
   where h.ctid = any (array(select head_tid from messages))
 )`
 
-// A group has no more leases afterwards than before, so this needs no lock of the queue. The capacity is counted after the
-// completions. A lease must not end before the one that it replaces, because claims count from `first_lease_end`.
 const NEXT_IN_GROUPS = `
-capacity as materialized (
-  select q.queue as limited_queue, c.queue, c.concurrency, c.tokens = 'infinity' and ${startable('c')} > 0 as has_room
-  from (select limited_queue as queue, array_agg(queue) as groups from offered where mark_id is not null group by 1) q
-  cross join lateral millrace.queue_capacity(q.queue, q.queue || q.groups, $now::text::timestamptz, false) c
-),
 in_groups as materialized (
   select r.tid, r.job_id, o.job_id as after_id, o.limited_queue, next.due_at
   from (
     select distinct on (queue) *
     from offered
-    where (queue in (select queue from capacity where has_room)) is true
-      and (limited_queue in (select queue from capacity where has_room and concurrency is null)) is true
+    where mark_id is not null and (queue in (select queue from capacity)) is true and ${hasNoLimit('limited_queue')}
   ) o
   cross join lateral (
     select r.ctid as tid, r.due_at
@@ -117,10 +126,7 @@ in_groups as materialized (
       and r.due_at <= ${DUE_BEFORE}
     order by r.due_at, r.job_id
     limit 1
-  ) next${lockSuccessor(
-    'next.tid',
-    `r.dedup_key is null and ${NOW} + least(r.lease_ms, 2147483647) * interval '1 millisecond' >= o.lease_ends_at`,
-  )}
+  ) next${lockSuccessor('next.tid', 'r.dedup_key is null')}
   where not ${hasDueJob('select level from generate_series(0, 9) level where level <> r.priority')}
 )`
 
@@ -139,9 +145,9 @@ const ofChosen = (column: string): string =>
  * Like `complete_runs`, and leases the jobs that waited only for these runs. Anything unusual is left to a claim.
  *
  * - `offered` has the completed runs whose slots the worker has kept.
- * - `messages` locks the next message of each outbox key. `removed` and `moved` give it the turn.
- * - `capacity` checks that the concurrency of groups is still the only limit, and that it has room.
- * - `in_groups` locks the first due job of each such group, unless priorities have to take turns there.
+ * - `capacity` has those of their limited queues and groups that have room, and neither a rate nor a hold.
+ * - `messages` locks the next message of each outbox key, unless a limit applies to it. `removed` and `moved` give it the turn.
+ * - `in_groups` locks the first due job of each group, unless its queue has a limit, or priorities have to take turns.
  * - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it. A key with a share then
  *   keeps its position, or each urgent job would send it to the end of the queue.
  */
@@ -154,10 +160,10 @@ offered as materialized (
     (offer ->> 'mark_id') collate "C" as mark_id
   from (select *, (select $offers::text::jsonb) -> job_id as offer from completed offset 0) c
   where offer is not null
-),${NEXT_MESSAGES},${NEXT_IN_GROUPS},
+),${CAPACITY},${NEXT_MESSAGES},${NEXT_IN_GROUPS},
 chosen as materialized (
   select
-    tid, job_id, after_id, null as limited_queue,
+    tid, job_id, after_id, limited_queue,
     case when is_outranked and has_share then ${KEPT_DUE_TIME} else ${NOW} end as due_at, is_outranked
   from messages r
   union all

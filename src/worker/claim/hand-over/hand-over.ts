@@ -77,6 +77,8 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
   const offers = new Map<string, Offer>()
   let isStopped = false
 
+  const isMessage = (row: ClaimedRow): boolean => row.dedup_key !== null && outboxes.has(row.kind)
+
   function isOpen({ kind, queue, isLimited }: EndedRun): boolean {
     return (
       !isStopped &&
@@ -84,6 +86,8 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       setup.served.has(queue) &&
       !options.isPaused(queue) &&
       isLimited === limits.has(queue) &&
+      !limits.isMetered(queueOf(queue)) &&
+      !limits.turns.has(queueOf(queue)) &&
       setup.kinds.get(kind)?.batch === undefined &&
       !executor.barrier.isNeeded
     )
@@ -97,16 +101,6 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       : slots.idle > 0 && caps.every(({ taken, max }) => taken < max)
   }
 
-  function mayPassInGroup({ row, queue }: EndedRun, now: number): boolean {
-    const name = queueOf(queue)
-    return (
-      isInTime(row, now) &&
-      !limits.isMetered(name) &&
-      !limits.turns.has(name) &&
-      hasRoom(row, false)
-    )
-  }
-
   function mayPassInKey({ row, startedAt }: EndedRun, now: number): boolean {
     if (row.chainStartedAt === undefined && startedAt - row.created_at < MIN_MESSAGE_AGE_MS)
       return false
@@ -118,12 +112,12 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
 
   function keepsSlot(run: EndedRun): boolean {
     const { row, isLimited } = run
-    const isOrdered = isLimited
-      ? row.chainStartedAt !== undefined
-      : row.dedup_key !== null && outboxes.has(row.kind)
+    const isInKey = isMessage(row) && (!isLimited || row.isRateOnly?.() === true)
+    const isInGroup = isLimited && row.chainStartedAt !== undefined && !isMessage(row)
     // After a failover, a job may run here twice.
-    if (!isOrdered || !isPlain(run) || !isOpen(run) || offers.has(run.id)) return false
-    const isKept = (isLimited ? mayPassInGroup : mayPassInKey)(run, clock.now())
+    if (!(isInKey || isInGroup) || !isPlain(run) || !isOpen(run) || offers.has(run.id)) return false
+    const now = clock.now()
+    const isKept = isInKey ? mayPassInKey(run, now) : isInTime(row, now) && hasRoom(row, false)
     if (isKept) offers.set(run.id, { run })
     return isKept
   }
@@ -140,8 +134,8 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
     return offer?.run === settlement ? offer : undefined
   }
 
-  function entryOf({ run: { id, row, isLimited } }: Offer): readonly [string, OfferParams] {
-    if (!isLimited) return [id, { has_share: shares.has(row) }]
+  function entryOf({ run: { id, row } }: Offer): readonly [string, OfferParams] {
+    if (isMessage(row)) return [id, { has_share: shares.has(row) }]
     const position = options.scanPositionOf(row)
     return [id, { mark_due: positionText(position.due), mark_id: position.id }]
   }
@@ -154,7 +148,13 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       const [id = '', isOutranked = false] = predecessors[row.job_id] ?? []
       const offer = offers.get(id)
       if (offer === undefined) continue
-      row.chainStartedAt = claimedAtOf(offer.run.row)
+      const before = offer.run.row
+      row.chainStartedAt = claimedAtOf(before)
+      // In a limited queue, a message is treated like a prefetched job, because it may wait for a slot.
+      if (before.isRateOnly !== undefined) {
+        row.isRateOnly = before.isRateOnly
+        row.limitCheck = 'revocable'
+      }
       row.isOutranked = isOutranked
       offer.successor = row
     }
