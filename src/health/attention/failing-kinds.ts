@@ -1,3 +1,4 @@
+import { groupBy } from '../../core/maps.ts'
 import { sum } from '../../core/numbers.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -56,10 +57,12 @@ export async function readFailingKinds(
     }),
     runner.run(recentDeaths, { kinds, since: times.since, max_rows: MAX_DEATHS }),
   ])
-  return rows.map((row) => {
-    const isOwn = ({ kind }: { readonly kind: string }): boolean => kind === row.kind
-    return { ...row, ...judgeRuns(periods.filter(isOwn), deaths.filter(isOwn), windows) }
-  })
+  const periodsOf = groupBy(periods, ({ kind }) => kind)
+  const deathsOf = groupBy(deaths, ({ kind }) => kind)
+  return rows.map((row) => ({
+    ...row,
+    ...judgeRuns(periodsOf.get(row.kind) ?? [], deathsOf.get(row.kind) ?? [], windows),
+  }))
 }
 
 type Periods = readonly PeriodRow[]

@@ -104,22 +104,28 @@ export function createClaimers(options: ClaimersOptions): Claimers {
     servesQueue: (queue) => liveWorkers.some((worker) => worker.serves(queue)),
     handlesKind: (kind) => liveWorkers.some((worker) => worker.handles(kind)),
     of(queue, kind) {
-      const matching = known.filter((worker) => worker.claims(queue, kind))
-      const alive = matching.filter(isAlive)
+      const alive = liveWorkers.filter((worker) => worker.claims(queue, kind))
       const isMatch = (each: { readonly queue: string; readonly kind: string }): boolean =>
         each.queue === queue && each.kind === kind
       const isManual = manualClaims.some(isMatch) || (alive.length === 0 && completed.some(isMatch))
-      // A worker that was paused before it stopped has no queues in its last report.
-      const seen = [...matching, ...known.filter((each) => each.isPaused && each.handles(kind))]
       const capacities = alive.map((worker) => worker.capacityFor(queue, kind))
       return {
         workers: alive.length + (isManual ? 1 : 0),
         // It is not known how many jobs such a program takes, so its capacity counts as unlimited.
         slots: !isManual ? sum(capacities.map(({ slots }) => slots)) : Number.POSITIVE_INFINITY,
         busy: sum(capacities.map(({ busy }) => busy)),
-        holders: capacities.flatMap(({ holders }) => holders),
+        // The getters are for lists of all runs or workers, which few of the kinds need.
+        get holders() {
+          return capacities.flatMap(({ holders }) => holders)
+        },
         includes: (worker) => alive.some(({ id }) => id === worker),
-        lastSeenAt: seen.length === 0 ? null : Math.max(...seen.map(({ seenAt }) => seenAt)),
+        get lastSeenAt() {
+          // A worker that was paused before it stopped has no queues in its last report.
+          const seen = known.filter((each) =>
+            each.isPaused ? each.handles(kind) : each.claims(queue, kind),
+          )
+          return seen.length === 0 ? null : Math.max(...seen.map(({ seenAt }) => seenAt))
+        },
         hasPausedWorker: liveWorkers.some((worker) => worker.isPaused && worker.handles(kind)),
       }
     },
@@ -139,6 +145,9 @@ function readWorker(row: ReportRow, running: readonly RunningRow[]): KnownWorker
   const queues = parseLimits(row.queues)
   const kinds = parseLimits(row.kinds)
   const queueCaps = queueCapsOf(queues)
+  const overall = capacityOf(row.concurrency, running)
+  const capped = (cap: number | null | undefined, counts: (run: RunningRow) => boolean): Capacity =>
+    typeof cap === 'number' ? capacityOf(cap, running.filter(counts)) : overall
   return {
     id: row.worker,
     seenAt: row.seen_at,
@@ -146,18 +155,17 @@ function readWorker(row: ReportRow, running: readonly RunningRow[]): KnownWorker
     ...servedJobs([...queues.keys()], [...kinds.keys()]),
     // The tightest of the three limits.
     capacityFor(queue, kind) {
-      const capacities = [
-        { slots: row.concurrency, holders: running },
-        { slots: queueCaps.get(queue), holders: running.filter((each) => each.queue === queue) },
-        { slots: kinds.get(kind), holders: running.filter((each) => each.kind === kind) },
-      ].flatMap(({ slots, holders }) =>
-        slots === undefined || slots === null
-          ? []
-          : { slots, holders, busy: sum(holders.map(({ jobs }) => jobs)) },
+      const ofQueue = capped(queueCaps.get(queue), (each) => each.queue === queue)
+      const ofKind = capped(kinds.get(kind), (each) => each.kind === kind)
+      return [overall, ofQueue, ofKind].reduce((one, other) =>
+        free(other) < free(one) ? other : one,
       )
-      return capacities.reduce((one, other) => (free(other) < free(one) ? other : one))
     },
   }
+}
+
+function capacityOf(slots: number, holders: readonly RunningRow[]): Capacity {
+  return { slots, holders, busy: sum(holders.map(({ jobs }) => jobs)) }
 }
 
 const free = ({ slots, busy }: Capacity): number => slots - busy
