@@ -22,10 +22,11 @@ const IS_COMPENSATED = `case
       )
     end is true`
 
-/** Without a hook, a workflow may have compensated in its handler. If it did not expect a child to give up, it fails itself. */
+/** Without a hook, a workflow may have compensated in its handler. If it did not expect a child to give up, it fails itself. `f` has its `cause`. */
 const IS_HANDLED = `case
-      when f.hook_id is not null then ${GAVE_UP} and ${hookWorks('f.hook_id')}
-      when ${GAVE_UP} then ${PARENT} is not null
+      when f.cause is distinct from 'gave-up' then false
+      when f.hook_id is not null then ${hookWorks('f.hook_id')}
+      else ${PARENT} is not null
         or (f.reason = 'gave-up' and (select true from millrace.steps s where s.job_id = f.job_id order by s.name limit 1))
     end is true`
 
@@ -64,7 +65,11 @@ from (
   group by 1, 2
 ) d
 cross join lateral unnest(d.ids) sampled (id)
-cross join lateral (select ${CAUSE} as cause, ${IS_HANDLED} as is_handled from millrace.finished f where f.job_id = sampled.id limit 1) f
+cross join lateral (
+  select f.cause, ${IS_HANDLED} as is_handled
+  from (select f.job_id, f.reason, f.hook_id, ${CAUSE} as cause from millrace.finished f where f.job_id = sampled.id limit 1) f
+  offset 0
+) f
 group by d.kind, d.at, d.jobs`,
 )
 

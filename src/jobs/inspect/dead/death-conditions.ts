@@ -1,7 +1,10 @@
 // SQL about the row `f` of `finished`. Findings and filters share it, so that a suggested command selects what was reported.
 
-// If a step or a child gives up, its workflow fails with that as the cause.
-export const GAVE_UP = `(f.reason = 'gave-up' or (millrace.readable(f.error) -> 'causes')::jsonb @> '[{"name": "GiveUp"}]')`
+// If a step or a child gives up, its workflow fails with that as the cause. Findings test thousands of errors, so only
+// those with the word are parsed.
+export const GAVE_UP = `(f.reason = 'gave-up' or case
+        when strpos(f.error::text, '"GiveUp"') > 0 then (millrace.readable(f.error) -> 'causes')::jsonb @> '[{"name": "GiveUp"}]'
+      end)`
 export const PARENT = '(select c.parent_id from millrace.children c where c.child_id = f.job_id)'
 
 /** The reason of its death, or `gave-up` if that is the cause. */
