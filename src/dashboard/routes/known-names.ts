@@ -1,6 +1,6 @@
+import { joinActivity } from '../../metrics/kind-activity.ts'
 import { ifPermitted } from '../published-kind.ts'
 import type { RouteContext } from '../route.ts'
-import { readKindStats } from './kind-stats.ts'
 
 /** The kinds and queues in use. `queues.list` alone misses a queue that a worker on a pattern keeps empty. */
 export async function readKnownNames({
@@ -8,7 +8,9 @@ export async function readKnownNames({
   statsCache,
   settings,
 }: RouteContext): Promise<Readonly<Record<'kinds' | 'queues', readonly string[]>>> {
-  const used = [...(await readKindStats(statsCache)), ...(await mill.schedules.stats())]
+  // Not `readKindStats`: it waits for the findings, which are slowest in the incident that makes an operator pause all queues.
+  const active = joinActivity(await statsCache.stats.get(), await statsCache.rates.get())
+  const used = [...active.map(({ stats }) => stats), ...(await mill.schedules.stats())]
   const handled = (await statsCache.workers.get()).flatMap(({ kinds }) => kinds)
   const published = (await ifPermitted(mill.kinds.list())) ?? []
   return {
