@@ -11,6 +11,8 @@ import { HIDDEN } from '../../core/secrets/secret-names.ts'
 
 const PREVIEW_LENGTH = 160
 const MAX_READ_LENGTH = 32_000
+// Much more than a preview, because secrets and white space are taken out.
+const PREVIEW_SOURCE_LENGTH = 4_000
 
 /** The rows of a list of jobs. One statement reads their keys, previews and open steps. */
 export async function toJobRows(
@@ -34,16 +36,24 @@ export async function toJobRows(
     if (preview === undefined) return row
     const steps = preview.steps.map((step) => toOpenStep(step, job.kind, redaction))
     // The default `redact` works on the start of an input. Another one needs all of it.
-    const isReadable = settings.redact === hideSecrets || !preview.isTruncated
+    const isDefault = settings.redact === hideSecrets
+    const input = isDefault ? neededPart(preview) : preview
+    const isReadable = isDefault || !preview.isTruncated
     return {
       ...row,
-      ...(seesPayloads && (isReadable ? labelsOf(preview, job.kind, redaction) : unread(preview))),
+      ...(seesPayloads && (isReadable ? labelsOf(input, job.kind, redaction) : unread(preview))),
       ...(row.waiting === 'suspended' && { waitsFor: { steps, open: preview.openSteps } }),
     }
   })
 }
 
 type Labels = Pick<JobRowResponse, 'dedupKey' | 'preview'>
+
+/** A key is compared with every secret of the input. A job without one needs only enough for its preview. */
+function neededPart(job: JobPreview): JobPreview {
+  if (job.dedupKey !== null || job.input.length <= PREVIEW_SOURCE_LENGTH) return job
+  return { ...job, input: wholeTokens(job.input, PREVIEW_SOURCE_LENGTH), isTruncated: true }
+}
 
 /** Redacts first and shortens then, or a part of a secret could be left. */
 function labelsOf(job: JobPreview, kind: string, redaction: Redaction): Labels {
@@ -66,10 +76,13 @@ function unread({ dedupKey }: JobPreview): Labels {
   return { dedupKey: dedupKey === null ? null : HIDDEN, preview: '…' }
 }
 
-/** Drops a string that was cut off: the rest of it may be what marks it as a secret. */
-function wholeTokens(prefix: string): string {
+/** Drops a string that was cut off: the rest of it may be what marks it as a secret. Stops at the token that reaches `length`. */
+function wholeTokens(prefix: string, length: number = prefix.length): string {
   let end = 0
-  for (const { 0: token } of prefix.matchAll(new RegExp(JSON_TOKEN, 'gy'))) end += token.length
+  for (const { 0: token } of prefix.matchAll(new RegExp(JSON_TOKEN, 'gy'))) {
+    end += token.length
+    if (end >= length) break
+  }
   return prefix.slice(0, end)
 }
 

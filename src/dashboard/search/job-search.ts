@@ -33,8 +33,9 @@ export function createJobSearch(
     const seen = seenOf(job, redaction)
     if (seen === null) return false
     if (text !== undefined && !seen.input.includes(text)) return false
-    if (search === undefined || (seen.key !== null && folded(seen.key) === orKey)) return true
-    return matchesInput(search, seen.input)
+    if (search === undefined) return true
+    const hasKey = job.dedupKey !== null && folded(job.dedupKey) === orKey
+    return (hasKey && seen.isKeyVisible()) || matchesInput(search, seen.input)
   }
 
   if (text !== undefined) return { accepts, prefilter: { substring: text } }
@@ -43,15 +44,18 @@ export function createJobSearch(
 
 /** The parts of a job that redaction leaves as they are stored. */
 interface Seen {
-  readonly key: string | null
+  /** It reads the whole input again. */
+  isKeyVisible(): boolean
   readonly input: string
 }
 
 function seenOf({ kind, dedupKey, input }: Candidate, redaction: Redaction): Seen | null {
   try {
     const redacted = redaction.json(input, { kind, part: 'input' })
-    const key = visibleKey(dedupKey, input, redacted) === dedupKey ? dedupKey : null
-    return { key, input: visibleText(input, redacted) }
+    return {
+      isKeyVisible: () => visibleKey(dedupKey, input, redacted) === dedupKey,
+      input: visibleText(input, redacted),
+    }
   } catch {
     // An error of `redact` would show that this job has passed the prefilter.
     return null
