@@ -58,7 +58,7 @@ test('a search compares a key with the secrets of its input only if it looks for
     const search = createJobSearch(conditions, createRedaction(hideSecrets))
     const input = '{"name":"Ada","token":"abc123"}'
     using matchAll = vi.spyOn(String.prototype, 'matchAll')
-    expect(search?.accepts({ kind: 'order', dedupKey: 'order 7', input })).toBe(true)
+    expect(search?.accepts?.({ kind: 'order', dedupKey: 'order 7', input })).toBe(true)
     return matchAll.mock.calls.filter(([pattern]) => pattern === JSON_TOKEN).length
   }
   expect([scans('ada'), scans('order 7')]).toEqual([1, 3])
