@@ -24,18 +24,19 @@ test('the routes that need only names do not wait for the findings', async () =>
   expect([statements.count('job_stats') > 0, statements.count('due_jobs')]).toEqual([true, 0])
 })
 
+async function redactedItems(length: number): Promise<number> {
+  await using board = await openBoard()
+  const items = Array.from({ length }, () => ({ title: 'Blue shirt' }))
+  await board.mill.enqueue(order, { token: 'secret', items })
+  using replaceAll = vi.spyOn(String.prototype, 'replaceAll')
+  const { json } = await board.get('api/jobs')
+  const count = replaceAll.mock.contexts.filter((text) => text === 'title').length
+  const preview = `${JSON.stringify({ token: 'hidden', items }).slice(0, 160)}…`
+  expect(json).toMatchObject({ items: [{ preview }] })
+  return count
+}
+
 test('a list redacts no more of a large input than of a smaller one, if the job has no key', async () => {
-  async function redactedItems(length: number): Promise<number> {
-    await using board = await openBoard()
-    const items = Array.from({ length }, () => ({ title: 'Blue shirt' }))
-    await board.mill.enqueue(order, { token: 'secret', items })
-    using replaceAll = vi.spyOn(String.prototype, 'replaceAll')
-    const { json } = await board.get('api/jobs')
-    const count = replaceAll.mock.contexts.filter((text) => text === 'title').length
-    const preview = `${JSON.stringify({ token: 'hidden', items }).slice(0, 160)}…`
-    expect(json).toMatchObject({ items: [{ preview }] })
-    return count
-  }
   const few = await redactedItems(300)
   expect(few).toBeGreaterThan(0)
   expect(await redactedItems(1_200)).toBe(few)
@@ -48,19 +49,20 @@ test('a key is hidden if its secret is at the end of a large input', async () =>
   expect((await board.get('api/jobs')).json).toMatchObject({ items: [{ dedupKey: 'hidden' }] })
 })
 
+function scans(substring: string): number {
+  const conditions = {
+    search: { type: 'text', substring, text: substring },
+    text: undefined,
+    acceptsKind: undefined,
+  } as const
+  const search = createJobSearch(conditions, createRedaction(hideSecrets))
+  const input = '{"name":"Ada","token":"abc123"}'
+  using matchAll = vi.spyOn(String.prototype, 'matchAll')
+  expect(search?.accepts?.({ kind: 'order', dedupKey: 'order 7', input })).toBe(true)
+  return matchAll.mock.calls.filter(([pattern]) => pattern === JSON_TOKEN).length
+}
+
 test('a search compares a key with the secrets of its input only if it looks for that key', () => {
-  function scans(substring: string): number {
-    const conditions = {
-      search: { type: 'text', substring, text: substring },
-      text: undefined,
-      acceptsKind: undefined,
-    } as const
-    const search = createJobSearch(conditions, createRedaction(hideSecrets))
-    const input = '{"name":"Ada","token":"abc123"}'
-    using matchAll = vi.spyOn(String.prototype, 'matchAll')
-    expect(search?.accepts?.({ kind: 'order', dedupKey: 'order 7', input })).toBe(true)
-    return matchAll.mock.calls.filter(([pattern]) => pattern === JSON_TOKEN).length
-  }
   expect([scans('ada'), scans('order 7')]).toEqual([1, 3])
 })
 

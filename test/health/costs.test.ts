@@ -27,41 +27,43 @@ function createReadCounter() {
   return counter
 }
 
-test('ten times as many failing kinds cost ten times as much to judge', async () => {
-  async function readsFor(count: number): Promise<number> {
-    const counter = createReadCounter()
-    const kinds = kindsOf(count)
-    const period = { at: NOW - MINUTE, runs: 100, failed: 90, lost: 0, completed: 10, dead: 5 }
-    const rows: Record<string, readonly object[]> = {
-      recent_runs: kinds.map((kind) => runs(kind, 100, 90)),
-      run_periods: kinds.map((kind) => counter.watch({ kind, ...period })),
-      recent_deaths: kinds.map((kind) =>
-        counter.watch({ kind, at: period.at, jobs: 5, handled: 0, given_up: 0 }),
-      ),
-    }
-    const runner: Runner = Object({ run: async ({ name }: { name: string }) => rows[name] })
-    const windows = { since: NOW - HOUR, recentSince: NOW - 4 * MINUTE }
-    expect(await readFailingKinds(runner, windows)).toHaveLength(count)
-    return counter.reads
+async function periodReads(count: number): Promise<number> {
+  const counter = createReadCounter()
+  const kinds = kindsOf(count)
+  const period = { at: NOW - MINUTE, runs: 100, failed: 90, lost: 0, completed: 10, dead: 5 }
+  const rows: Record<string, readonly object[]> = {
+    recent_runs: kinds.map((kind) => runs(kind, 100, 90)),
+    run_periods: kinds.map((kind) => counter.watch({ kind, ...period })),
+    recent_deaths: kinds.map((kind) =>
+      counter.watch({ kind, at: period.at, jobs: 5, handled: 0, given_up: 0 }),
+    ),
   }
-  expect(await readsFor(200)).toBe(10 * (await readsFor(20)))
+  const runner: Runner = Object({ run: async ({ name }: { name: string }) => rows[name] })
+  const windows = { since: NOW - HOUR, recentSince: NOW - 4 * MINUTE }
+  expect(await readFailingKinds(runner, windows)).toHaveLength(count)
+  return counter.reads
+}
+
+test('ten times as many failing kinds cost ten times as much to judge', async () => {
+  expect(await periodReads(200)).toBe(10 * (await periodReads(20)))
 })
 
+function runReads(count: number): number {
+  const counter = createReadCounter()
+  const kinds = kindsOf(count)
+  const handled = JSON.stringify(Object.fromEntries(kinds.map((kind) => [kind, null])))
+  const run = { worker: 'app-1', queue: 'mail', jobs: 1, job_id: 'a', last_started_at: NOW }
+  const healthy = facts({
+    workers: [worker({ kinds: handled, concurrency: 1_000 })],
+    running: kinds.map((kind) => counter.watch({ ...run, kind })),
+    due: kinds.map((kind) => due('mail', kind, 1)),
+  })
+  expect(attention(healthy, () => undefined)).toEqual([])
+  return counter.reads
+}
+
 test('the running jobs of a worker with room are not read again for each due kind', () => {
-  function readsFor(count: number): number {
-    const counter = createReadCounter()
-    const kinds = kindsOf(count)
-    const handled = JSON.stringify(Object.fromEntries(kinds.map((kind) => [kind, null])))
-    const run = { worker: 'app-1', queue: 'mail', jobs: 1, job_id: 'a', last_started_at: NOW }
-    const healthy = facts({
-      workers: [worker({ kinds: handled, concurrency: 1_000 })],
-      running: kinds.map((kind) => counter.watch({ ...run, kind })),
-      due: kinds.map((kind) => due('mail', kind, 1)),
-    })
-    expect(attention(healthy, () => undefined)).toEqual([])
-    return counter.reads
-  }
-  expect(readsFor(200)).toBe(10 * readsFor(20))
+  expect(runReads(200)).toBe(10 * runReads(20))
 })
 
 test('findings parse only the errors of dead jobs that may have given up', async () => {
