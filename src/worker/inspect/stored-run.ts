@@ -87,7 +87,7 @@ export function createStoredRuns(runner: () => Runner, maxPayload: number): Stor
       // The job may run or restart meanwhile, and then the log belongs to another input.
       for (let reads = 1; ; reads++) {
         const before = await readRow(id)
-        const log = storedLogOf(await runner().run(readSteps, { ids, whole: ids }))
+        const log = storedLogOf(await runner().run(readSteps, { ids, whole: ids, known: '[]' }))
         const written = log.hasFollowUps ? await readWrittenCalls(runner(), id) : []
         const row = await readRow(id)
         if (reads === MAX_READS || JSON.stringify(row) === JSON.stringify(before))

@@ -112,7 +112,7 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
   hot(saveSteps, { ...shared, steps: '[]' }, ['leases_pkey']),
   hot(saveStep, { ...shared, ...STEP }, ['leases_pkey']),
   hot(callJobs, { ...shared, steps: '[]', children: '[]' }, ['leases_pkey']),
-  hot(readSteps, { ids, whole: ids }, [
+  hot(readSteps, { ids, whole: ids, known: '[]' }, [
     'steps_pkey',
     'signals_pkey',
     'children_position',
