@@ -9,12 +9,14 @@ import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import type { SettledEventRow } from '../settle/run-events.ts'
 import type { Shared } from '../worker-context.ts'
 
+export type EndedRun = Pick<SettledEventRow, 'id' | 'kind' | 'dedup_key' | 'outcome' | 'update'>
+
 /**
  * Makes the jobs due that waited for runs which were just settled, in a statement after the settlement. A job that is pending
  * again and has a successor ends now, instead of at its next claim.
  */
 export interface FreedKeys {
-  ended(rows: readonly SettledEventRow[]): void
+  ended(rows: readonly EndedRun[]): void
   /** Resolves when all runs that ended so far were checked. Undefined if they are. */
   pending(): Promise<unknown> | undefined
   /** Resolves when no run is left to check. */
@@ -33,10 +35,10 @@ export interface FreedKeysOptions extends Shared<'events' | 'hintUntil'> {
 
 export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
   const { lane, mayHaveWaiters, hintUntil, onWaiting, onFailure } = options
-  const releases = createBatcher<SettledEventRow, null>({ flush, bytes: () => 100 })
+  const releases = createBatcher<EndedRun, null>({ flush, bytes: () => 100 })
   let latest: Promise<unknown> | undefined
 
-  async function flush(rows: readonly SettledEventRow[]): Promise<readonly null[]> {
+  async function flush(rows: readonly EndedRun[]): Promise<readonly null[]> {
     const unread = rows.filter(isUnread).map(({ id }) => id)
     if (unread.length > 0) await lane.run(unmarkOvertaken, { ids: toPlainArrayLiteral(unread) })
     const ids = rows.filter(mayBeSuperseded).map(({ id }) => id)
@@ -69,11 +71,11 @@ export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
   }
 }
 
-function isUnread({ update }: SettledEventRow): boolean {
+function isUnread({ update }: EndedRun): boolean {
   return update?.is_unread === true
 }
 
-function mayBeSuperseded({ outcome, update }: SettledEventRow): boolean {
+function mayBeSuperseded({ outcome, update }: EndedRun): boolean {
   const hasEnded = outcome === 'completed' || outcome === 'dead' || outcome === 'cancelled'
   return !hasEnded && update?.reason !== 'suspend'
 }
