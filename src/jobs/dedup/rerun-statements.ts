@@ -25,15 +25,30 @@ export interface ReleasedRow {
 /** The batch size of one statement. If it releases this many, there may be more. */
 export const RELEASE_BATCH_SIZE = 500
 
-/** The held job of the key `k` that may start next. Any others then wait for that one. The inner limit bounds the sort. */
+/**
+ * The held job of the key `k` that may start next. Any others then wait for that one.
+ *
+ * The limit of `held` bounds the sort, but keeps arbitrary jobs, and they may all wait for one that it has left out. So
+ * the first sibling is added, which waits for no held job.
+ */
 const NEXT_OF_KEY = `cross join lateral (
+    with held as materialized (
+      select ctid as tid, job_id from millrace.ready
+      where reason = 'rerun' and kind = k.kind and dedup_key = k.dedup_key
+      limit ${RELEASE_BATCH_SIZE}
+    )
     select j.tid
     from (
       select r.tid, j.*
       from (
-        select ctid as tid, job_id from millrace.ready
-        where reason = 'rerun' and kind = k.kind and dedup_key = k.dedup_key
-        limit ${RELEASE_BATCH_SIZE}
+        select tid, job_id from held
+        union all (
+          select ctid, job_id from millrace.ready
+          where (select count(*) from held) = ${RELEASE_BATCH_SIZE}
+            and kind = k.kind and dedup_key = k.dedup_key and sibling > '' and (reason = 'rerun') is true
+          order by sibling
+          limit 1
+        )
       ) r
       ${jobOf('r', 'j')}
       order by ${inputOrder('j')}
@@ -57,13 +72,14 @@ const RELEASE_TIME = `least($now::text::timestamptz, (
     where not ${isExclusive('j')}
   ))`
 
+// The times are computed before the first update. Otherwise each lookup would pass the rows that were updated before it.
 const RELEASED = `
 due as materialized (
-  select ctid as tid from millrace.ready where ctid = any (array(select tid from free)) for update skip locked
+  select ctid as tid, job_id, queue, priority from millrace.ready where ctid = any (array(select tid from free)) for update skip locked
 ),
 changed as (
-  update millrace.ready r
-  set due_at = ${RELEASE_TIME}, reason = null
+  update millrace.ready
+  set due_at = ((select jsonb_object_agg(job_id, ${RELEASE_TIME}) from due r) ->> job_id)::timestamptz, reason = null
   where ctid = any (array(select tid from due))
   returning job_id, queue, due_at
 ),

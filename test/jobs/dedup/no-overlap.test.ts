@@ -66,6 +66,26 @@ test('jobs that a merge function keeps apart take turns, the oldest first', asyn
   expect(await completeAll(t, kind)).toEqual([[1], [2], [3]])
 })
 
+test('the oldest of over 500 held jobs is released, wherever its row is stored', async () => {
+  await using t = await manualSetup()
+  const kind = defineJob('save', { input, dedup: 'k', merge: () => 'independent' })
+  await t.mill.enqueue(kind, 0)
+  const running = await claimOnly(t, kind)
+  await t.mill.enqueue(kind, 1)
+  t.clock.advance(1)
+  await t.mill.enqueueMany(
+    kind,
+    Array.from({ length: 600 }, () => 2),
+  )
+  for (const limit of [500, 101]) expect(await t.mill.claim({ kinds: [kind], limit })).toEqual([])
+  // After a vacuum, newer rows fill the space before older ones.
+  await t.sql.query(`
+    with held as (delete from ready returning *)
+    insert into ready select * from held order by job_id desc`)
+  await running.complete(undefined)
+  expect((await claimOnly(t, kind)).input).toBe(1)
+})
+
 test('a held job starts before a newer one of its key, and before later jobs of its queue', async () => {
   await using t = await manualSetup()
   const kind = defineJob('save', { input, dedup: { key: 'k', throttle: '1s' } })
