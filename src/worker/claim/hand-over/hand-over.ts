@@ -150,11 +150,9 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       if (offer === undefined) continue
       const before = offer.run.row
       row.chainStartedAt = claimedAtOf(before)
-      // In a limited queue, a message is treated like a prefetched job, because it may wait for a slot.
-      if (before.isRateOnly !== undefined) {
-        row.isRateOnly = before.isRateOnly
-        row.limitCheck = 'revocable'
-      }
+      // It may have to wait for a slot, like a prefetched job.
+      if (offer.run.isLimited) row.limitCheck = 'revocable'
+      if (before.isRateOnly !== undefined) row.isRateOnly = before.isRateOnly
       row.isOutranked = isOutranked
       offer.successor = row
     }
@@ -218,7 +216,7 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
       options.dispatch([offer.successor], offer.run.isLimited)
       return true
     },
-    goesFirst: shares.has,
+    goesFirst: (row) => (isMessage(row) ? shares.has(row) : row.chainStartedAt !== undefined),
     keptQueues: () => Array.from(offers.values(), ({ run }) => run.queue),
     stop: () => void (isStopped = true),
   }

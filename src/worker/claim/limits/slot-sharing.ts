@@ -64,9 +64,9 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
 
   // A worker prefetches only while other groups have room, so it does not take such a group again immediately.
   function isTimeToOfferGroup(row: ClaimedRow): boolean {
-    const { queue, limitCheck } = row
+    const { queue, limitCheck, chainStartedAt } = row
     return (
-      limitCheck === undefined &&
+      (limitCheck === undefined || chainStartedAt !== undefined) &&
       hasGroup(queue) &&
       intervalAt(claimedAtOf(row)) < intervalAt(clock.now()) &&
       waits.wasFull(queue)
