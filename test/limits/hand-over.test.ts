@@ -6,7 +6,7 @@ import { until } from '../support/until.ts'
 import { countOf, heldRuns, manualReplicas, range } from './replicas.ts'
 import type { HeldRuns, ManualReplicas } from './replicas.ts'
 
-const HAND_OVER = 'complete_and_hand_over'
+const HAND_OVER = 'complete_and_hand_over_groups'
 const CLAIM = 'claim_limited_jobs'
 const SETTINGS = { input: typed<string>(), queue: 'api', group: 'acme' }
 const order = defineJob('order', { ...SETTINGS, result: typed<string>() })

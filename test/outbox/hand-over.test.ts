@@ -8,7 +8,7 @@ import { assertEachJobInOneTable, assertRunsRecordedOnce } from '../support/mill
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
 
-const HAND_OVER = 'complete_and_hand_over'
+const HAND_OVER = 'complete_and_hand_over_keys'
 // The key of "a1" is "a".
 const key = (name: string): string => name.slice(0, 1)
 const hooks = defineOutbox('hooks', { message: typed<string>(), key })

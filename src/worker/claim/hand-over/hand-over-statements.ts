@@ -74,7 +74,7 @@ const hasNoLimit = (name: string): string =>
 
 // Like `take_turns`, this decides from one snapshot, and replaces only a head that it has locked. It never deletes a head:
 // a concurrent `take_turns` that still sees the lease may have consumed the inbox row of a new message.
-const NEXT_MESSAGES = `
+const nextMessages = (isAllowed: string): string => `
 messages as materialized (
   select
     r.tid, r.job_id, o.job_id as after_id, own.tid as line_tid, head.tid as head_tid, o.has_share,
@@ -99,8 +99,7 @@ messages as materialized (
     for update skip locked
   ) head
   cross join lateral (select r.ctid as tid from ${readyRow('next.job_id')}) found${lockSuccessor('found.tid', "r.reason = 'line'")}
-  where o.mark_id is null and next.due_at <= ${DUE_BEFORE}
-    and (o.limited_queue is null or ${hasNoLimit('o.limited_queue')} and ${hasNoLimit('o.queue')})
+  where o.mark_id is null and next.due_at <= ${DUE_BEFORE} and (${isAllowed})
 ),
 removed as (
   delete from millrace.outbox_line where ctid = any (array(select line_tid from messages))
@@ -141,37 +140,61 @@ const KEPT_DUE_TIME = `greatest(r.sent_due_at, coalesce((
 const ofChosen = (column: string): string =>
   `((select jsonb_object_agg(job_id, ${column}) from chosen) ->> job_id)`
 
-/**
- * Like `complete_runs`, and leases the jobs that waited only for these runs. Anything unusual is left to a claim.
- *
- * - `offered` has the completed runs whose slots the worker has kept.
- * - `capacity` has those of their limited queues and groups that have room, and neither a rate nor a hold.
- * - `messages` locks the next message of each outbox key, unless a limit applies to it. `removed` and `moved` give it the turn.
- * - `in_groups` locks the first due job of each group, unless its queue has a limit, or priorities have to take turns.
- * - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it. A key with a share then
- *   keeps its position, or each urgent job would send it to the end of the queue.
- */
-export const completeAndHandOver: Statement<HandOverParams, HandOverResponse> = statement(
-  'complete_and_hand_over',
-  `${completing(` and ${IS_UNLOCKED}`, ', priority, lease_ends_at, limited_queue')},
+const CHOSEN_MESSAGES = `
+  select
+    tid, job_id, after_id, limited_queue,
+    case when is_outranked and has_share then ${KEPT_DUE_TIME} else ${NOW} end as due_at, is_outranked
+  from messages r`
+
+const CHOSEN_IN_GROUPS = `
+  select tid, job_id, after_id, limited_queue, due_at, false as is_outranked from in_groups`
+
+// Like `complete_runs`, and leases the jobs that waited only for these runs. Anything unusual is left to a claim.
+//
+// - `offered` has the completed runs whose slots the worker has kept.
+// - `capacity` has those of their limited queues and groups that have room, and neither a rate nor a hold.
+// - `messages` locks the next message of each outbox key, unless a limit applies to it. `removed` and `moved` give it the turn.
+// - `in_groups` locks the first due job of each group, unless its queue has a limit, or priorities have to take turns.
+// - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it. A key with a share then
+//   keeps its position, or each urgent job would send it to the end of the queue.
+const handingOver = (parts: string, chosen: string, keyCondition?: string): string => `
+${completing(` and ${IS_UNLOCKED}`, ', priority, lease_ends_at, limited_queue').trim()},
 offered as materialized (
   select
     c.*, (offer -> 'has_share')::boolean as has_share, (offer ->> 'mark_due')::timestamptz as mark_due,
     (offer ->> 'mark_id') collate "C" as mark_id
   from (select *, (select $offers::text::jsonb) -> job_id as offer from completed offset 0) c
   where offer is not null
-),${CAPACITY},${NEXT_MESSAGES},${NEXT_IN_GROUPS},
-chosen as materialized (
-  select
-    tid, job_id, after_id, limited_queue,
-    case when is_outranked and has_share then ${KEPT_DUE_TIME} else ${NOW} end as due_at, is_outranked
-  from messages r
-  union all
-  select tid, job_id, after_id, limited_queue, due_at, false from in_groups
+),${parts},
+chosen as materialized (${chosen}
 ),${bodiesOf('chosen')},${take(LEASE, { dueAt: `${ofChosen('due_at')}::timestamptz`, limitedQueue: ofChosen('limited_queue') })}
 select
   result.*, ${RESPONSE_COLUMNS},
   (select json_object_agg(job_id, json_build_array(after_id, is_outranked))::text from chosen) as predecessors${responseFrom('true')}
-cross join (${selectResult('(select count(*) from x)', ' and (job_id in (select after_id from messages)) is not true')}
-) result`,
+cross join (${selectResult('(select count(*) from x)', keyCondition)}
+) result`
+
+// These keys need no `take_turns`.
+const IS_NOT_PASSED = ' and (job_id in (select after_id from messages)) is not true'
+const IS_UNLIMITED = 'o.limited_queue is null'
+const HAS_NO_LIMIT = `${IS_UNLIMITED} or ${hasNoLimit('o.limited_queue')} and ${hasNoLimit('o.queue')}`
+
+export const completeAndHandOver: Statement<HandOverParams, HandOverResponse> = statement(
+  'complete_and_hand_over',
+  handingOver(
+    `${CAPACITY},${nextMessages(HAS_NO_LIMIT)},${NEXT_IN_GROUPS}`,
+    `${CHOSEN_MESSAGES}\n  union all${CHOSEN_IN_GROUPS}`,
+    IS_NOT_PASSED,
+  ),
+)
+
+// For a single job, the server spends most of its time on setting up the plan. So the usual cases omit the other parts.
+export const completeAndHandOverKeys: Statement<HandOverParams, HandOverResponse> = statement(
+  'complete_and_hand_over_keys',
+  handingOver(nextMessages(IS_UNLIMITED), CHOSEN_MESSAGES, IS_NOT_PASSED),
+)
+
+export const completeAndHandOverGroups: Statement<HandOverParams, HandOverResponse> = statement(
+  'complete_and_hand_over_groups',
+  handingOver(`${CAPACITY},${NEXT_IN_GROUPS}`, CHOSEN_IN_GROUPS),
 )

@@ -20,7 +20,11 @@ import { claimedRows, defaultParams } from '../send/claim-response.ts'
 import type { ClaimDefaults } from '../send/claim-response.ts'
 import { latestDueTime } from '../send/claim-sender.ts'
 import type { LostClaims } from '../send/lost-claims.ts'
-import { completeAndHandOver } from './hand-over-statements.ts'
+import {
+  completeAndHandOver,
+  completeAndHandOverGroups,
+  completeAndHandOverKeys,
+} from './hand-over-statements.ts'
 import type { HandOverResponse, OfferParams, Predecessor } from './hand-over-statements.ts'
 import { createKeyShares, MAX_CHAIN_MS } from './shares.ts'
 
@@ -140,6 +144,13 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
     return [id, { mark_due: positionText(position.due), mark_id: position.id }]
   }
 
+  function statementFor(open: readonly Offer[]): typeof completeAndHandOver {
+    if (open.every(({ run }) => !run.isLimited)) return completeAndHandOverKeys
+    return open.some(({ run }) => isMessage(run.row))
+      ? completeAndHandOver
+      : completeAndHandOverGroups
+  }
+
   function assign(response: HandOverResponse | undefined, rows: readonly ClaimedRow[]): void {
     const predecessors: Readonly<Record<string, Predecessor>> = JSON.parse(
       response?.predecessors ?? '{}',
@@ -169,7 +180,7 @@ export function createHandOver(env: WorkerEnv, options: HandOverOptions): HandOv
     const open = batch.flatMap((each) => offerOf(each) ?? []).filter(({ run }) => isOpen(run))
     const claim = lostClaims.markSent(now)
     try {
-      const results = await lane.run(completeAndHandOver, {
+      const results = await lane.run(statementFor(open), {
         ...updatesAt(now, batch),
         ...defaultParams(defaults),
         offers: JSON.stringify(Object.fromEntries(open.map(entryOf))),

@@ -1,4 +1,4 @@
-import { defineJob, RateLimited, typed } from '../../../../src/index.ts'
+import { defineJob, defineOutbox, RateLimited, typed } from '../../../../src/index.ts'
 import type { Scenarios } from './scenario.ts'
 
 const limited = defineJob('limited', {
@@ -34,6 +34,21 @@ export const LIMIT_SCENARIOS: Scenarios = {
     await mill
       .worker()
       .handle(kind, () => undefined)
+      .start()
+    await drained()
+  },
+  async 'an outbox key in a queue that limits its groups'({ mill, advance, drained }) {
+    const outbox = defineOutbox('message', {
+      message: typed<string>(),
+      key: () => 'key 1',
+      queue: 'limited',
+    })
+    await mill.queues.limit('limited', { perGroup: { concurrency: 1 } })
+    for (const text of ['a', 'b']) await mill.send(outbox, text)
+    await advance(1_000)
+    await mill
+      .worker()
+      .deliver(outbox, () => undefined)
       .start()
     await drained()
   },
