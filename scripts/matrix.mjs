@@ -63,7 +63,7 @@ const OF_DEPENDENCIES = [
 ]
 const OF_LIBRARIES = [
   'test/database/drivers/libraries.long.test.ts',
-  'test/database/drivers/postgres-js-4.long.test.ts',
+  'test/database/drivers/postgres-js-3.long.test.ts',
 ]
 const matrixFolder = join(packageFolder, 'test', 'matrix')
 

@@ -20,7 +20,7 @@ export function supportPage(): string {
     ['PGlite, the embedded PostgreSQL', versionsOf('@electric-sql/pglite')],
     ['Node', `${own.engines?.['node']}, ${versionIn(matrix.optionalDependencies, 'node-24')}, 26`],
     ['node-postgres', versionsOf('pg')],
-    ['postgres.js', `${versionsOf('postgres')}, ${versionIn(own.devDependencies, 'postgres-4')}`],
+    ['postgres.js', `${versionsOf('postgres')}, ${versionIn(own.devDependencies, 'postgres-3')}`],
     ["Bun's `SQL`", versionIn(libraries.optionalDependencies, '@oven/bun-linux-x64')],
     ...Object.entries(LIBRARIES).map(([title, name]) => [
       title,

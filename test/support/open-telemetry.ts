@@ -8,11 +8,11 @@ import {
 } from '@opentelemetry/sdk-metrics'
 import type { MetricData } from '@opentelemetry/sdk-metrics'
 import {
-  BasicTracerProvider,
+  TracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base'
-import type { ReadableSpan } from '@opentelemetry/sdk-trace-base'
+} from '@opentelemetry/sdk-trace'
+import type { ReadableSpan } from '@opentelemetry/sdk-trace'
 
 /** An OpenTelemetry SDK that keeps spans and metrics in memory, registered until it is disposed of. */
 export interface OpenTelemetry extends AsyncDisposable {
@@ -25,7 +25,7 @@ export interface OpenTelemetry extends AsyncDisposable {
 
 export function startOpenTelemetry(): OpenTelemetry {
   const exporter = new InMemorySpanExporter()
-  const tracers = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
+  const tracers = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
   const measured = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE)
   const reader = new PeriodicExportingMetricReader({ exporter: measured })
   const meters = new MeterProvider({ readers: [reader] })

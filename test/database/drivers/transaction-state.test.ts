@@ -10,7 +10,7 @@ import { createBorrowedTransaction } from '../../../src/database/drivers/borrowe
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { freshDatabase, type FreshDatabase } from '../../support/database.ts'
 import { startPglite } from '../../support/pglite.ts'
-import { postgres4 } from '../../support/postgres-4.ts'
+import { postgres3 } from '../../support/postgres-3.ts'
 import { runSql } from '../../support/sql.ts'
 import { failure, query } from './fixture.ts'
 
@@ -132,7 +132,7 @@ test('the connection of an older pg client knows its state after the first state
 
 describe.each([
   ['3.4', async () => postgres],
-  ['4.3', postgres4],
+  ['4.3', postgres3],
 ])('postgres.js %s', (_version, library) => {
   let sql: Sql
 

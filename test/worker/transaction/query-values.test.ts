@@ -6,7 +6,7 @@ import type { Database, Mill, MillTransaction } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import { databaseOfFile, freshSchema } from '../../support/file-database.ts'
 import { startPglite } from '../../support/pglite.ts'
-import { postgres4 } from '../../support/postgres-4.ts'
+import { postgres3 } from '../../support/postgres-3.ts'
 import { runSql } from '../../support/sql.ts'
 
 const UUID = '0b0e8f1c-52f3-4c5e-9f43-6a1d2c3b4a59'
@@ -179,7 +179,7 @@ async function withParsers(driver: string): Promise<Mill> {
     for (const oid of OIDS) pglite.parsers[oid] = wrap
     return open(pglite, { migrate: 'auto', logger: false })
   }
-  const library = driver === 'postgres.js' ? postgres : await postgres4()
+  const library = driver === 'postgres.js' ? postgres : await postgres3()
   return openOn(library(url, { ...TYPES, transform: postgres.camel }))
 }
 

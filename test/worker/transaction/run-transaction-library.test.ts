@@ -5,7 +5,7 @@ import { bookOnce, resetTables, thrownBy } from '../../support/booking.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
-import { postgres4 } from '../../support/postgres-4.ts'
+import { postgres3 } from '../../support/postgres-3.ts'
 import { until } from '../../support/until.ts'
 
 test(
@@ -173,7 +173,7 @@ test(
 
 test('postgres.js 4 opens the transaction of a run', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
-  const createSql = await postgres4()
+  const createSql = await postgres3()
   const db = createSql(bench.url, { max: 2 })
   const committed = await bookOnce(bench, (run, done) =>
     run.transaction(db, async (tx) => void (await tx.unsafe(done.insert, [run.id, run.number]))),

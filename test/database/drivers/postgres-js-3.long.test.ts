@@ -1,14 +1,14 @@
 import { describe, expect, test, vi } from 'vitest'
 import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js/postgres-js.ts'
 import { freshDatabase } from '../../support/database.ts'
-import { postgres4 } from '../../support/postgres-4.ts'
+import { postgres3 } from '../../support/postgres-3.ts'
 import { conformance } from './conformance.ts'
 import { serverConformance } from './server-conformance.ts'
 
 // What the engine imports is then the next major version, too.
-vi.mock('postgres', async () => ({ default: await postgres4() }))
+vi.mock('postgres', async () => ({ default: await postgres3() }))
 
-const postgres = await postgres4()
+const postgres = await postgres3()
 const engineOn = (url: string) => createPostgresJsEngine(postgres(url, { max: 3 }))
 
 describe('postgres.js 4', () => {

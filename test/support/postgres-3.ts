@@ -1,8 +1,8 @@
 import type { Sql } from 'postgres'
 
 /** postgres.js 4 beside the 3.4 that most of the tests have. Their `sql` has the same shape as far as tests need it. */
-export async function postgres4(): Promise<(url: string, options?: object) => Sql> {
-  const name: string = 'postgres-4'
+export async function postgres3(): Promise<(url: string, options?: object) => Sql> {
+  const name: string = 'postgres-3'
   const { default: postgres }: { default: (url: string, options?: object) => Sql } = await import(
     /* @vite-ignore */ name
   )
