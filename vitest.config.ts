@@ -45,7 +45,7 @@ const config: ViteUserConfig = defineConfig({
     // Shows expected and actual values in one line, which the end of a long log still has.
     chaiConfig: { truncateThreshold: 1_000 },
     // Vite's output is cached in node_modules for the next run.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     typecheck: { include: ['test/types/**/*.test-d.ts'] },
   },
 })

@@ -1,4 +1,4 @@
-// The cost of two-phase commit and its barrier: node scripts/run.mjs bench/citus-commits.ts
+// The cost of two-phase commit and its barrier: node bench/citus-commits.ts
 import { Client } from 'pg'
 import { sum } from '../src/core/numbers.ts'
 import { defineJob, open } from '../src/index.ts'

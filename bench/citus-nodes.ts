@@ -1,4 +1,4 @@
-// Server CPU time per job on 1, 2 and 3 Citus nodes: node scripts/run.mjs bench/citus-nodes.ts
+// Server CPU time per job on 1, 2 and 3 Citus nodes: node bench/citus-nodes.ts
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from 'pg'
 import { defineJob, migrations, openFleet } from '../src/index.ts'

@@ -1,4 +1,4 @@
-// Orders per second while a node commits slowly: node scripts/run.mjs bench/citus-orders.ts
+// Orders per second while a node commits slowly: node bench/citus-orders.ts
 import { setTimeout as pause } from 'node:timers/promises'
 import { Pool } from 'pg'
 import type { PoolClient } from 'pg'

@@ -36,7 +36,8 @@ async function bundle(sources, { dir, format, extension }) {
     // Except for the `using` helper, which comes from the bundler itself, and paths like c:\src.
     external: /^(?!@oxc-project\/|[a-z]:)[@a-z]/,
     tsconfig: false,
-    transform: { target: 'es2022' },
+    // Node has `using`, but the bundlers of applications may not parse it.
+    transform: { target: 'es2025' },
     plugins: [packedModules, ignoreInAllBundlers],
   })
   await bundler.write({

@@ -27,7 +27,7 @@ const COPIED = [
   'vitest.long.config.ts',
 ]
 // Tests import both major versions of postgres.js, so the latest must not replace the older one.
-const POSTGRES_JS = { postgres: '3', 'postgres-4': 'npm:postgres@>=4' }
+const POSTGRES_JS = { postgres: '>=4', 'postgres-3': 'npm:postgres@3' }
 // These stay on version 7. Later versions are tested through `@prisma/orm-postgres`.
 const PRISMA_7 = new Set(['prisma', '@prisma/client', '@prisma/adapter-pg'])
 

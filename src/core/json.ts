@@ -174,7 +174,7 @@ export function stringifyParts(root: unknown, check?: PartCheck): string {
     const part = check === undefined ? value : check(value, path, this)
     if (typeof part === 'bigint' && !isRounded(String(part)))
       throw new UnencodableError(path(), NO_BIGINT)
-    if (!isObject(part)) return withPlaceholder(key, part)
+    if (!isObject(part)) return withRawBigint(key, part)
     if (ancestors.includes(part)) throw new UnencodableError(path(), CYCLE)
     if (ancestors.push(part) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)
     if (ArrayBuffer.isView(part)) countBytes(part, MAX_TYPED_ARRAY_ITEMS)
@@ -183,7 +183,7 @@ export function stringifyParts(root: unknown, check?: PartCheck): string {
   }
   countBuffers([root])
   const text: string | undefined = JSON.stringify(root, visit)
-  if (text !== undefined) return withoutPlaceholders(text)
+  if (text !== undefined) return text
   return typeof root === 'object' ? 'null' : encodeJson(root)
 }
 
@@ -209,20 +209,12 @@ export function stringifyWithBigints(value: unknown): string {
     return JSON.stringify(value)
   } catch (error) {
     if (!(error instanceof TypeError)) throw error
-    return withoutPlaceholders(JSON.stringify(value, withPlaceholder))
+    return JSON.stringify(value, withRawBigint)
   }
 }
 
-// Node 20 has no `JSON.rawJSON`. So a bigint is written as a string that no value contains, and then loses its quotes.
-let placeholder: string | undefined
-
-function withPlaceholder(_key: string, part: unknown): unknown {
-  return typeof part === 'bigint' ? `${(placeholder ??= crypto.randomUUID())}${part}` : part
-}
-
-function withoutPlaceholders(text: string): string {
-  if (placeholder === undefined) return text
-  return text.replaceAll(new RegExp(`"${placeholder}(-?\\d+)"`, 'g'), '$1')
+function withRawBigint(_key: string, part: unknown): unknown {
+  return typeof part === 'bigint' ? JSON.rawJSON(String(part)) : part
 }
 
 /** Returns the text, after a check that it is JSON and that the server can read it. */

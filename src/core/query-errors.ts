@@ -25,16 +25,14 @@ const REJECTED_VALUE =
 
 /** Where `text` has the values of queries, in order. Ranges may overlap. */
 export function findQueryValues(text: string): readonly { start: number; end: number }[] {
-  return (
-    [DRIZZLE_VALUES, PRISMA_VALUES, REJECTED_VALUE]
-      // `matchAll` copies its pattern, which costs more than the search of a short string.
-      .filter((pattern) => text.search(pattern) !== -1)
-      .flatMap((pattern) => [...text.matchAll(pattern)])
-      .map(({ indices }) => indices?.[1])
-      .filter((range) => range !== undefined)
-      .map(([start, end]) => ({ start, end }))
-      .toSorted((one, other) => one.start - other.start)
-  )
+  return [DRIZZLE_VALUES, PRISMA_VALUES, REJECTED_VALUE]
+    // `matchAll` copies its pattern, which costs more than the search of a short string.
+    .filter((pattern) => text.search(pattern) !== -1)
+    .flatMap((pattern) => [...text.matchAll(pattern)])
+    .map(({ indices }) => indices?.[1])
+    .filter((range) => range !== undefined)
+    .map(([start, end]) => ({ start, end }))
+    .toSorted((one, other) => one.start - other.start)
 }
 
 export function hideQueryValues(message: string): string {

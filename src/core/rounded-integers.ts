@@ -26,25 +26,11 @@ export function findRoundedIntegers(json: string): readonly RegExpExecArray[] {
 
 /** Like `JSON.parse`, but returns a `bigint` for each such integer. */
 export function parseExactly(json: string): unknown {
-  const value: unknown = JSON.parse(json)
-  const integers = findRoundedIntegers(json)
-  if (integers.length === 0) return value
-  // A reviver gets no source text on Node 20. So the text is parsed again, with these integers in quotes.
-  let quoted = ''
-  let end = 0
-  for (const { 0: digits, index } of integers) {
-    quoted += `${json.slice(end, index)}"${digits}"`
-    end = index + digits.length
-  }
-  return withBigints(value, JSON.parse(quoted + json.slice(end)))
-}
-
-function withBigints(value: unknown, quoted: unknown): unknown {
-  if (typeof value === 'number' && typeof quoted === 'string') return BigInt(quoted)
-  if (typeof value !== 'object' || value === null) return value
-  for (const [key, part] of Object.entries(value))
-    Reflect.set(value, key, withBigints(part, Reflect.get(Object(quoted), key)))
-  return value
+  // A reviver is slow, and few texts need one.
+  if (findRoundedIntegers(json).length === 0) return JSON.parse(json)
+  return JSON.parse(json, (_key, value: unknown, { source = '' }) =>
+    isRounded(source) ? BigInt(source) : value,
+  )
 }
 
 /** Explains a `bigint` in an error, for code that expected a number. */

@@ -1,4 +1,3 @@
-import { groupBy } from '../core/maps.ts'
 import { sum } from '../core/numbers.ts'
 import { queueOf, storedText } from '../core/stored-queue.ts'
 import type { Runner } from '../database/connections/executor.ts'
@@ -33,9 +32,9 @@ export async function readLatentSlots(
   const latent = await readLatentJobs(runner, 'infinity', MAX_ROWS_FOR_SLOTS)
   const due = new Map(queues.map(({ queue, startable }) => [queue, startable]))
   return new Map(
-    [...groupBy(latent, ({ queue }) => queueOf(queue))].map(([queue, rows]) => {
-      const ofGroups = [...groupBy(rows, (row) => storedText(row.queue)).values()].map((group) =>
-        Math.min(sum(group.map(({ jobs }) => jobs)), roomOf(group, 'group_room')),
+    [...Map.groupBy(latent, ({ queue }) => queueOf(queue))].map(([queue, rows]) => {
+      const ofGroups = [...Map.groupBy(rows, (row) => storedText(row.queue)).values()].map(
+        (group) => Math.min(sum(group.map(({ jobs }) => jobs)), roomOf(group, 'group_room')),
       )
       const room = Math.max(0, roomOf(rows, 'queue_room') - (due.get(queue) ?? 0))
       return [queue, Math.min(sum(ofGroups), room)]

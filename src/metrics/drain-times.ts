@@ -1,4 +1,3 @@
-import { groupBy } from '../core/maps.ts'
 import { sum } from '../core/numbers.ts'
 import type { Mill, QueueRecord, QueueStats, Stats } from '../index.ts'
 
@@ -18,7 +17,7 @@ export async function readDrainTimes(
   queues: readonly QueueRecord[],
   stats: Stats,
 ): Promise<ReadonlyMap<string, DrainTime>> {
-  const kindsOf = groupBy(stats.queues, ({ queue }) => queue)
+  const kindsOf = Map.groupBy(stats.queues, ({ queue }) => queue)
   const limited = queues
     .filter(({ paused, limits }) => !paused && limits?.isWaiting === true)
     .map(({ queue }) => ({ queue, kinds: kindsOf.get(queue) ?? [] }))

@@ -28,7 +28,7 @@ test('the huge pages that a bench reserved are released when the bench is killed
     setInterval(() => {}, 1_000)`,
   )
   const poolSize = () => Number(readFileSync(files.pool, 'utf8'))
-  const holder = spawn(process.execPath, ['scripts/run.mjs', program], {
+  const holder = spawn(process.execPath, [program], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   try {

@@ -21,7 +21,7 @@ const SCHEMAS = range(PARTITIONS).map((index) => `millrace_${index}`)
 const WRITERS = 5
 
 async function startWorker(url: string): Promise<ChildProcess> {
-  const child = fork('scripts/run.mjs', ['test/citus/orders-worker.ts', url], { execArgv: [] })
+  const child = fork('test/citus/orders-worker.ts', [url], { execArgv: [] })
   onTestFinished(() => void child.kill('SIGKILL'))
   expect((await Promise.race([once(child, 'message'), once(child, 'exit')]))[0]).toBe('ready')
   return child

@@ -51,8 +51,8 @@ describe('for every curve, job and number of failures', () => {
   const failures = fc.integer({ min: 1, max: 1_000_000 })
   const ids = fc.integer({ min: 0, max: 2 ** 47 }).map((now) => ulid(now))
 
-  test('the delay is in [d(1 − f), d] and never beyond the cap', () => {
-    fc.assert(
+  test('the delay is in [d(1 − f), d] and never beyond the cap', async () => {
+    await fc.assert(
       fc.property(curves, ids, failures, (curve, id, n) => {
         const full = retryDelay({ ...curve, jitter: 0 }, id, n)
         const delay = retryDelay(curve, id, n)

@@ -30,8 +30,8 @@ describe('the offset', () => {
     expect(offsetOf({ sentAt: 100, receivedAt: 140, databaseTime: 5_000 })).toBe(4_880)
   })
 
-  test('is wrong by at most half the round trip, whenever the database read its clock', () => {
-    fc.assert(
+  test('is wrong by at most half the round trip, whenever the database read its clock', async () => {
+    await fc.assert(
       fc.property(fc.nat(60_000), fc.double({ min: 0, max: 1, noNaN: true }), (took, share) => {
         const truth = 7_000_000
         const offset = offsetOf({ sentAt: 0, receivedAt: took, databaseTime: truth + took * share })
@@ -40,8 +40,8 @@ describe('the offset', () => {
     )
   })
 
-  test('is taken from the sample with the shortest round trip, the first of several', () => {
-    fc.assert(
+  test('is taken from the sample with the shortest round trip, the first of several', async () => {
+    await fc.assert(
       fc.property(samples, (all) => {
         const best = bestSample(all)
         const took = all.map((each) => each.receivedAt - each.sentAt)

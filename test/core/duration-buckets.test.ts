@@ -73,25 +73,29 @@ test('percentiles are within 25 % of the truth at both ends of every bucket', ()
       expect(tooFar(estimate([ms]), [ms]), `${ms} ms`).toEqual([])
 })
 
-test('percentiles are within 25 % of the truth for any distribution', { tags: ['slow'] }, () => {
-  const property = fc.property(distribution, (durations) => {
-    const found = estimate(durations)
-    expect(tooFar(found, durations)).toEqual([])
-    expect(found?.isRough).toBeUndefined()
-  })
-  fc.assert(property, { seed: 1_050, numRuns: 1_000 })
-})
+test(
+  'percentiles are within 25 % of the truth for any distribution',
+  { tags: ['slow'] },
+  async () => {
+    const property = fc.property(distribution, (durations) => {
+      const found = estimate(durations)
+      expect(tooFar(found, durations)).toEqual([])
+      expect(found?.isRough).toBeUndefined()
+    })
+    await fc.assert(property, { seed: 1_050, numRuns: 1_000 })
+  },
+)
 
 test(
   'beside counts of an older release, percentiles are within 25 % or marked as rough',
   { tags: ['slow'] },
-  () => {
+  async () => {
     const property = fc.property(distribution, distribution, (durations, older) => {
       const found = estimate(durations, older.slice(0, 5))
       const wrong = tooFar(found, [...durations, ...older.slice(0, 5)])
       expect(found?.isRough === true ? [] : wrong).toEqual([])
     })
-    fc.assert(property, { seed: 1_050, numRuns: 1_000 })
+    await fc.assert(property, { seed: 1_050, numRuns: 1_000 })
   },
 )
 

@@ -74,8 +74,8 @@ test('the halves are the 128 bits, big-endian', () => {
   })
 })
 
-test('the upper half begins with the time', () => {
-  fc.assert(
+test('the upper half begins with the time', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 48 - 1 }), (time) => {
       expect(halvesOf(encodeTime(time) + '0'.repeat(16)).hi >> 16n).toBe(BigInt(time))
     }),

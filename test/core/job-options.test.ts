@@ -30,7 +30,7 @@ const options = fc.record(
   { whenCancelled: hook, ...declared, whenDead: hook, key: text, isReplacing: fc.constant(true) },
   OPTIONAL,
 )
-const samples = fc.sample(options, { seed: 1, numRuns: 1_000 })
+const samples = await fc.sample(options, { seed: 1, numRuns: 1_000 })
 const texts = samples.map(encodeOptions)
 
 async function evaluate(expression: string): Promise<unknown[]> {

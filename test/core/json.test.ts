@@ -28,9 +28,9 @@ function encodingErrorOf(value: unknown): UnencodableError {
   throw new Error('it was encoded')
 }
 
-test('every JSON value is read as it was written', () => {
-  fc.assert(
-    fc.property(fc.jsonValue({ noUnicodeString: false }), (value) => {
+test('every JSON value is read as it was written', async () => {
+  await fc.assert(
+    fc.property(fc.jsonValue({ stringUnit: 'binary' }), (value) => {
       expect(decodeJson(encodeJson(value))).toEqual(JSON.parse(JSON.stringify(value)))
       expect(encodeJson(value)).toBe(JSON.stringify(value))
     }),

@@ -31,9 +31,9 @@ test.each(MATCHES)('a worker on %s serves %s, and not %s', async (text, served, 
   expect(names.filter(servedQueues([text, 'else']).has).join(' ')).toBe(served)
 })
 
-test('a queue name that was escaped means that queue alone, whatever characters it has', () => {
+test('a queue name that was escaped means that queue alone, whatever characters it has', async () => {
   const name = fc.string({ unit: fc.constantFrom('*', '[', ']', 'a', '\\') })
-  fc.assert(
+  await fc.assert(
     fc.property(name, name, (one, other) => {
       const text = escapeQueueName(one)
       expect(isPattern(text)).toBe(false)

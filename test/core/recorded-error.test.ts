@@ -185,9 +185,9 @@ describe('large errors are truncated', () => {
     expect(bytesOf(recordError(error))).toBeLessThanOrEqual(LIMIT)
   })
 
-  test('any string in any field', { tags: ['slow'] }, () => {
+  test('any string in any field', { tags: ['slow'] }, async () => {
     const text = fc.string({ unit: 'binary', maxLength: 40_000, size: 'max' })
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, text, (message, stack, code) => {
         const recorded = recordError(Object.assign(new Error(message), { stack, code }))
         expect(bytesOf(recorded)).toBeLessThanOrEqual(LIMIT)
@@ -239,7 +239,7 @@ describe('no thrown value can make recording fail', () => {
     expect(recordError(new AggregateError([proxy], 'x', { cause: proxy })).message).toBe('x')
   })
 
-  test('values of every shape', () => {
+  test('values of every shape', async () => {
     const anything = fc.anything({
       withBigInt: true,
       withDate: true,
@@ -249,7 +249,7 @@ describe('no thrown value can make recording fail', () => {
       withTypedArray: true,
       withNullPrototype: true,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (thrown) => {
         expect(bytesOf(recordError(thrown))).toBeLessThanOrEqual(LIMIT)
       }),

@@ -5,8 +5,8 @@ import { byteLength, shellQuote, storableText } from '../../src/core/text.ts'
 
 const MARK = '… [truncated]'
 
-test('byteLength counts UTF-8', () => {
-  fc.assert(
+test('byteLength counts UTF-8', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
       expect(byteLength(text)).toBe(Buffer.byteLength(text))
     }),
@@ -34,11 +34,11 @@ test('replacing U+0000 by U+FFFD, which has three bytes, does not exceed the lim
   expect(text).toBe('\uFFFD'.repeat(5) + MARK)
 })
 
-test('for any text and limit the result fits, is well-formed, and is marked if it was cut', () => {
+test('for any text and limit the result fits, is well-formed, and is marked if it was cut', async () => {
   const text = fc.string({
     unit: fc.constantFrom('a', 'é', '€', '😀', '\uD83D', '\uDE00', '\u0000'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.integer({ min: -2, max: 60 }), (input, limit) => {
       const stored = storableText(input, limit)
       expect(byteLength(stored.text)).toBeLessThanOrEqual(Math.max(0, limit))

@@ -57,7 +57,7 @@ test('the tests on the page about testing pass, with the saga of the recipes', (
 
 test('the workflow that kills its process continues as the page shows', () => {
   const [, shown] = /```text\n(\$ [^]*?)```/.exec(read('docs/guide/workflows.md')) ?? []
-  const { code } = transformSync(files.get('crash.mts') ?? '', { loader: 'ts', target: 'node20' })
+  const { code } = transformSync(files.get('crash.mts') ?? '', { loader: 'ts', target: 'node26' })
   writeFileSync(join(cwd, 'crash.mjs'), code)
 
   const starts = [node('crash.mjs'), node('crash.mjs')]

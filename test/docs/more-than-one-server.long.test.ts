@@ -81,7 +81,7 @@ test('one of two servers is killed: the tenants of the other continue, and no jo
   function start(name: string, source: string): Program {
     const path = join(folder, name)
     writeFileSync(path, source)
-    const child = spawn(process.execPath, ['scripts/run.mjs', path], {
+    const child = spawn(process.execPath, [path], {
       cwd: root,
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],

@@ -13,7 +13,7 @@ test.each(['express', 'fastify', 'hono'])(
   '%s stores a user with a job, runs it, and finishes a request after SIGTERM',
   async (name) => {
     const { url, mill } = await migratedDatabase()
-    const server = startProcess(`node scripts/run.mjs examples/servers/${name}.ts`, url)
+    const server = startProcess(`node examples/servers/${name}.ts`, url)
     const address = await server.address()
     await assertWelcomed(mill, await signUp(address))
     expect((await signUp(address)).status).toBe(409)

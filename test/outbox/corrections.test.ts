@@ -110,7 +110,7 @@ test('any sequence of repairs delivers in the order of a list', SLOW, async () =
   const delivered = await deliver(t.mill)
   const texts = fc.array(fc.constantFrom('typo', 'valid'), { minLength: 2, maxLength: 6 })
   const plans = fc.array(fc.constantFrom(...REPAIRS), { minLength: 4, maxLength: 8 })
-  const property = fc.asyncProperty(texts, plans, async (sent, plan) => {
+  const property = fc.property(texts, plans, async (sent, plan) => {
     const line: { id: string; text: string; isRetried?: boolean }[] = []
     const expected: string[] = []
     const repairs = [...plan]

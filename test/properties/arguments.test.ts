@@ -131,7 +131,7 @@ async function assertSameResults(
   runs: number,
   resultOf: (each: Case, isChanged: boolean) => Promise<unknown>,
 ): Promise<void> {
-  const property = fc.asyncProperty(cases, async ({ schema, ...rest }) => {
+  const property = fc.property(cases, async ({ schema, ...rest }) => {
     const each = { ...rest, definitions: defineAll(schema()) }
     expect(await resultOf(each, true)).toEqual(await resultOf(each, false))
   })

@@ -17,8 +17,8 @@ export interface LifecycleOptions {
 const SHRINK_TIMEOUT_MS = 60_000
 
 /**
- * Generates sequences and checks each against the model. If they differ, throws with the shortest
- * script found. Concurrent actions may interleave differently when it is replayed.
+ * Generates sequences and checks each against the model. If they differ, throws with the seed, and the shortest
+ * script found as the cause. Concurrent actions may interleave differently when it is replayed.
  */
 export async function checkAgainstModel(
   mill: LifecycleMill,
@@ -42,15 +42,9 @@ export async function checkAgainstModel(
       throw error
     }
   }
-  const details = await fc.check(fc.asyncProperty(generated, holds), {
+  await fc.assert(fc.property(generated, holds), {
     numRuns: sequences,
     ...(seed === undefined ? {} : { seed }),
   })
-  if (!details.failed) return counts
-  const { errorInstance, counterexamplePath, numShrinks } = details
-  const reason = errorInstance instanceof Error ? errorInstance.message : String(errorInstance)
-  throw new Error(
-    `the mill differs from the model (seed ${details.seed}, path "${counterexamplePath}", shrunk ${numShrinks} times):${reason}`,
-    { cause: errorInstance },
-  )
+  return counts
 }

@@ -15,7 +15,7 @@ export async function runTests(folder: string, files: readonly string[]): Promis
       includeTaskLocation: true,
       // Both caches would only grow, because the folder is temporary.
       cache: false,
-      experimental: { fsModuleCache: false },
+      fsModuleCache: false,
       reporters: [
         {
           onTestModuleEnd: (module) =>

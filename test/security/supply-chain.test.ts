@@ -52,8 +52,8 @@ describe('every installed package is the one that was reviewed:', () => {
     },
   )
 
-  test('fs-native-extensions is pinned, because 1.6.0 crashes Node 20', () => {
-    expect(manifest.dependencies['fs-native-extensions']).toBe('1.5.1')
+  test('fs-native-extensions is pinned, because Millrace loads its binary by path on Alpine', () => {
+    expect(manifest.dependencies['fs-native-extensions']).toBe('1.6.0')
   })
 
   // An application that has one of them itself gets no second copy. `npm run matrix` tests the lowest.

@@ -7,11 +7,7 @@ import {
   PeriodicExportingMetricReader,
 } from '@opentelemetry/sdk-metrics'
 import type { MetricData } from '@opentelemetry/sdk-metrics'
-import {
-  TracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import type { ReadableSpan } from '@opentelemetry/sdk-trace'
 
 /** An OpenTelemetry SDK that keeps spans and metrics in memory, registered until it is disposed of. */
@@ -25,7 +21,7 @@ export interface OpenTelemetry extends AsyncDisposable {
 
 export function startOpenTelemetry(): OpenTelemetry {
   const exporter = new InMemorySpanExporter()
-  const tracers = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
+  const tracers = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] })
   const measured = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE)
   const reader = new PeriodicExportingMetricReader({ exporter: measured })
   const meters = new MeterProvider({ readers: [reader] })

@@ -15,7 +15,7 @@ export async function runProgram(source: string): Promise<ProgramResult> {
   const folder = mkdtempSync(join(root, 'build', 'program-'))
   try {
     const path = join(folder, 'program.mjs')
-    writeFileSync(path, transformSync(source, { loader: 'ts', target: 'es2022' }).code)
+    writeFileSync(path, transformSync(source, { loader: 'ts', target: 'node26' }).code)
     return withoutFailedRuns(await runInProcess(pathToFileURL(path)))
   } finally {
     rmSync(folder, { recursive: true })
@@ -24,7 +24,7 @@ export async function runProgram(source: string): Promise<ProgramResult> {
 
 /** The same in a process of its own, which must end by itself. */
 export function runProgramProcess(path: string): ProgramResult {
-  const result = spawnSync(process.execPath, ['--liftoff-only', 'scripts/run.mjs', path], {
+  const result = spawnSync(process.execPath, ['--liftoff-only', path], {
     cwd: root,
     encoding: 'utf8',
     timeout: 110_000,

@@ -78,7 +78,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
 
   const listener = createServer((client) => {
     connections += 1
-    track(client).once('data', (startup) => {
+    track(client).once('data', (startup: Buffer) => {
       const refusal = options.refuse?.(startup)
       if (refusal !== undefined) {
         client.end(refusal)
@@ -98,12 +98,12 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       }
       const toServer = forward(client, upstream, isDropped)
       const toClient = forward(upstream, client, isDropped)
-      client.on('data', (data) => {
+      client.on('data', (data: Buffer) => {
         options.onData?.('client', data)
         if (loss !== undefined && data.includes(loss.text)) [losing, loss] = [loss, undefined]
         toServer(data)
       })
-      upstream.on('data', (data) => {
+      upstream.on('data', (data: Buffer) => {
         options.onData?.('server', data)
         if (losing === undefined) {
           toClient(data)

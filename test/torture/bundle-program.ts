@@ -7,7 +7,7 @@ const bundled = new Set<string>()
 
 /**
  * Compiles a torture program once, and returns its path. Scenarios start hundreds of processes, and
- * `scripts/run.mjs` would take a second of CPU in each.
+ * each would otherwise strip the types of all its files.
  */
 export function bundleProgram(
   packageFolder: string,
@@ -29,7 +29,7 @@ export function bundleProgram(
     tsconfigRaw: {},
     format: 'esm',
     platform: 'node',
-    target: 'es2022',
+    target: 'node26',
     ...options,
   })
   renameSync(outfile, path)

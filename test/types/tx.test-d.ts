@@ -1,6 +1,7 @@
 import type { PGlite, Transaction } from '@electric-sql/pglite'
 import type { Client, Pool, PoolClient } from 'pg'
 import type { ReservedSql, Sql, TransactionSql } from 'postgres'
+import type { ReservedSql as ReservedSql3, TransactionSql as TransactionSql3 } from 'postgres-3'
 import { expectTypeOf, test } from 'vitest'
 import type { Mill, Producer } from '../../src/index.ts'
 import type { Tx } from '../../src/database/transaction-types.ts'
@@ -14,16 +15,6 @@ type Unknown =
 
 interface OfMine {
   query(text: string, values: unknown[]): Promise<unknown[]>
-}
-
-/** As postgres.js 4.3 has them: a transaction and a reserved connection with a `begin` of their own. */
-interface TransactionSql4 extends TransactionSql {
-  begin<R>(work: (sql: TransactionSql4) => R | Promise<R>): Promise<R>
-  rollback(): Promise<void>
-}
-interface ReservedSql4 {
-  unsafe(text: string, values?: unknown[]): unknown
-  release(): void
 }
 
 /** The shapes of TypeORM 1.1. */
@@ -53,7 +44,7 @@ test('transactions of known libraries are accepted', () => {
   expectTypeOf<Tx<TransactionSql>>().toEqualTypeOf<TransactionSql>()
   expectTypeOf<Tx<Transaction>>().toEqualTypeOf<Transaction>()
   expectTypeOf<Tx<OfMine>>().toEqualTypeOf<OfMine>()
-  expectTypeOf<Tx<TransactionSql4>>().toEqualTypeOf<TransactionSql4>()
+  expectTypeOf<Tx<TransactionSql3>>().toEqualTypeOf<TransactionSql3>()
   expectTypeOf<Tx<EntityManager>>().toEqualTypeOf<EntityManager>()
 })
 
@@ -62,7 +53,7 @@ test('a pool or a database object is a type error that says so', () => {
   expectTypeOf<Tx<PGlite>>().toEqualTypeOf<Refused>()
   expectTypeOf<Tx<Sql>>().toEqualTypeOf<Refused>()
   expectTypeOf<Tx<ReservedSql>>().toEqualTypeOf<Refused>()
-  expectTypeOf<Tx<ReservedSql4>>().toEqualTypeOf<Refused>()
+  expectTypeOf<Tx<ReservedSql3>>().toEqualTypeOf<Refused>()
   expectTypeOf<Tx<DataSource>>().toEqualTypeOf<Refused>()
   expectTypeOf<Tx<Sequelize>>().toEqualTypeOf<Refused>()
 })

@@ -394,14 +394,7 @@ test('a caught gather is marked like a discarded call, and a caught call is not'
 test.each<[string, (numbers: number[]) => Iterable<number>]>([
   ['an array', (numbers) => numbers],
   ['map.values()', (numbers) => new Map(numbers.entries()).values()],
-  // Node 20 has no iterator helpers.
-  [
-    'an iterator helper',
-    (numbers) => ({
-      [Symbol.toStringTag]: 'Iterator Helper',
-      [Symbol.iterator]: () => numbers.values(),
-    }),
-  ],
+  ['an iterator helper', (numbers) => numbers.values().map((number) => number)],
 ])(
   '%s in another order fails the run, instead of getting the results of others',
   async (_title, from) => {

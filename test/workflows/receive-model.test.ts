@@ -48,7 +48,7 @@ const inbox = defineJob('inbox', {
 
 test('signals are handled as the model says, across restarts, failures and manual retries', async () => {
   const database = await databaseOfFile()
-  const samples = fc.sample(
+  const samples = await fc.sample(
     fc.tuple(
       fc.array(anySignal, { minLength: 4, maxLength: 8 }),
       fc.array(anyRead, { minLength: 4, maxLength: 8 }),

@@ -47,7 +47,7 @@ const possiblePart = anyPart.filter(
 
 test('a retry repeats what the model says', { tags: ['slow'] }, async () => {
   const database = await databaseOfFile()
-  const samples = fc.sample(
+  const samples = await fc.sample(
     fc.tuple(
       fc.array(possiblePart, { minLength: 1, maxLength: 4 }),
       fc.option(fc.nat(2), { nil: undefined, freq: 2 }),

@@ -64,7 +64,6 @@ interface ExamplesOfEvent {
 // Next to Millrace, or in the project of the user: `npx` installs packages elsewhere.
 const DEFAULT_ORIGINS: readonly string[] = [import.meta.url, join(cwd(), 'package.json')]
 
-// The package is a JSON file. Node 20 prints a warning when JSON is imported, so it is read instead.
 function pathOfPackage(origins: readonly string[]): string {
   const causes: unknown[] = []
   for (const origin of origins) {

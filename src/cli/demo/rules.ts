@@ -2,7 +2,6 @@ import { DIGEST_SIZE } from './digest.ts'
 import type { Evidence, JobRow } from './evidence.ts'
 import type { Delivery } from './payloads.ts'
 import type { Recount } from './recount.ts'
-import { groupBy } from '../../core/maps.ts'
 
 /** The data to compare: the tables, the webhooks, and the sums computed from these. */
 export interface CheckInput {
@@ -75,7 +74,7 @@ function checkDeadJobs({ evidence, expected }: CheckInput): readonly string[] {
 }
 
 function checkRuns({ evidence }: CheckInput): readonly string[] {
-  const recorded = groupBy(evidence.runs, ({ job }) => job)
+  const recorded = Map.groupBy(evidence.runs, ({ job }) => job)
   return evidence.jobs.flatMap((job) => {
     const runs = (recorded.get(job.id) ?? []).map(({ run }) => run)
     const isComplete = runs.length === job.run && runs.every((run, index) => run === index + 1)
@@ -84,7 +83,7 @@ function checkRuns({ evidence }: CheckInput): readonly string[] {
 }
 
 function checkFailures({ evidence }: CheckInput): readonly string[] {
-  const recorded = groupBy(evidence.failures, (job) => job)
+  const recorded = Map.groupBy(evidence.failures, (job) => job)
   const count = ({ id }: JobRow): number => recorded.get(id)?.length ?? 0
   const wrong = evidence.jobs.filter((job) => job.failures !== count(job))
   return wrong.map(

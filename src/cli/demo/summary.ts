@@ -3,7 +3,6 @@ import type { JobRecord, JournalEntry, Mill } from '../../index.ts'
 import type { Application } from './application.ts'
 import { withNames } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
-import { groupBy } from '../../core/maps.ts'
 
 /** The results by kind, and two jobs as examples. */
 export interface Summary {
@@ -46,7 +45,7 @@ export const MAX_LISTED_KINDS = 10
 
 export async function readSummary(sources: Sources): Promise<Summary> {
   const runs = await read<RunOfKind>(sources, READ_RUNS)
-  const kinds = [...groupBy(runs, ({ kind }) => kind)]
+  const kinds = [...Map.groupBy(runs, ({ kind }) => kind)]
     .map(([kind, group]) => summarise(kind, group))
     .toSorted((a, b) => b.jobs - a.jobs || (a.kind < b.kind ? -1 : 1))
   const largest = new Set(kinds.slice(0, MAX_LISTED_KINDS).map(({ kind }) => kind))

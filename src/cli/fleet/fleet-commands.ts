@@ -21,7 +21,6 @@ import { createReport, printReport, sections } from './report.ts'
 import type { Report } from './report.ts'
 import { locate, visitMembers } from './visit-members.ts'
 import type { Outcome } from './visit-members.ts'
-import { groupBy } from '../../core/maps.ts'
 
 export async function migrateFleet(
   { fleet, output }: FleetInvocation,
@@ -142,7 +141,7 @@ export async function diagnoseFleet(
     })
   }
   const report = createReport(outcomes, { isOk: (found) => !hasErrors(found), text: problemsText })
-  const byName = [...groupBy(databases, ({ database }) => `database ${database}`)]
+  const byName = [...Map.groupBy(databases, ({ database }) => `database ${database}`)]
   const shared = sections(
     byName.map(([name, logins]) => ({
       name,

@@ -1,6 +1,5 @@
 import type { ResolvedMember } from '../../fleet/members.ts'
 import type { Finding } from '../../index.ts'
-import { groupBy } from '../../core/maps.ts'
 
 export interface MemberLimit {
   readonly member: ResolvedMember
@@ -14,8 +13,8 @@ const WARNING = { code: 'schema-differs', level: 'warning', since: null } as con
 export function* repeatedLimits(
   limits: readonly MemberLimit[],
 ): Iterable<{ member: ResolvedMember; finding: Finding }> {
-  for (const [subject, ofQueue] of groupBy(limits, ({ queue }) => queue)) {
-    for (const [, [first, ...others]] of groupBy(ofQueue, partitionSetOf)) {
+  for (const [subject, ofQueue] of Map.groupBy(limits, ({ queue }) => queue)) {
+    for (const [, [first, ...others]] of Map.groupBy(ofQueue, partitionSetOf)) {
       if (first === undefined || others.length === 0) continue
       const message = `this queue has a limit in ${others.length + 1} partitions. Each counts only its own jobs, so together they allow the sum of their limits.`
       const cure =

@@ -6,7 +6,6 @@ import type { ExitCode } from '../exit-code.ts'
 import { bold, describeError, oneLine } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
 import type { Outcome } from './visit-members.ts'
-import { groupBy } from '../../core/maps.ts'
 
 export interface Report {
   readonly json: { readonly ok: boolean; readonly members: readonly unknown[] }
@@ -39,7 +38,7 @@ export function createReport<T>(
     }))
   const byName = new Map(generalize.map((member) => [member.name, member]))
   const merged = [
-    ...groupBy(texts, (each) => forAnyMember(each.text, byName.get(each.name))),
+    ...Map.groupBy(texts, (each) => forAnyMember(each.text, byName.get(each.name))),
   ].flatMap(([general, group]) =>
     group.length === 1 ? group : group.map(({ name }) => ({ name, text: general })),
   )
@@ -76,7 +75,7 @@ export function printReport({ json, text }: Report, output: Output): ExitCode {
 export function sections(
   texts: readonly { readonly name: string; readonly text: string }[],
 ): readonly string[] {
-  return [...groupBy(texts, ({ text }) => text)]
+  return [...Map.groupBy(texts, ({ text }) => text)]
     .filter(([text]) => text !== '')
     .map(
       ([text, group]) =>

@@ -3,7 +3,6 @@ import { DatabaseError } from '../../errors.ts'
 import { testConnection } from '../../fleet/diagnose-member.ts'
 import type { MemberList, ResolvedMember } from '../../fleet/members.ts'
 import { checkPartitionCount } from '../../fleet/partitions.ts'
-import { groupBy } from '../../core/maps.ts'
 
 export type Outcome<T> = { readonly member: string } & (
   | { readonly result: T }
@@ -60,12 +59,12 @@ export async function visitMembers<T>(
   }
 
   await forEach(
-    [...groupBy(members, (member) => locate(member).server)],
+    [...Map.groupBy(members, (member) => locate(member).server)],
     Infinity,
     ([server, onServer]) => {
       // An embedded database can be opened only once at a time.
       const isEmbedded = server === EMBEDDED
-      const databases = [...groupBy(onServer, (member) => locate(member).database)]
+      const databases = [...Map.groupBy(onServer, (member) => locate(member).database)]
       return forEach(databases, DATABASES_PER_SERVER, ([, inDatabase]) =>
         forEach(
           inDatabase,

@@ -15,8 +15,8 @@ function abortDependents(this: AbortSignal): void {
 }
 
 /**
- * Replaces `AbortSignal.any`. On Node 20, that keeps a signal with a listener forever, and leaks memory in
- * each source that lives long. Dispose of the result, unless its sources end with it or it is always aborted.
+ * Replaces `AbortSignal.any`. That keeps a signal with a listener for as long as one of its sources lives, and
+ * handlers rarely remove their listeners. Dispose of the result, unless its sources end with it or it is always aborted.
  */
 export function anySignal(signals: readonly (AbortSignal | undefined)[]): AbortSignal & Disposable {
   const sources = signals.filter((source) => source !== undefined)

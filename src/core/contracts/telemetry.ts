@@ -54,21 +54,6 @@ export interface Notice {
 export const statementChannel: TracingChannel<StatementContext, StatementContext> =
   tracingChannel('millrace:statement')
 export const runChannel: TracingChannel<RunContext, RunContext> = tracingChannel('millrace:run')
-/**
- * Whether any event of the channel has a subscriber. In Node 20 a tracing channel has no
- * `hasSubscribers`.
- */
-export function isTraced<Context extends object>({
-  start,
-  end,
-  asyncStart,
-  asyncEnd,
-  error,
-}: TracingChannel<Context, Context>): boolean {
-  const isCalled = start.hasSubscribers || end.hasSubscribers || error.hasSubscribers
-  return isCalled || asyncStart.hasSubscribers || asyncEnd.hasSubscribers
-}
-
 export const noticeChannel: Channel = channel('millrace:notice')
 
 /** Publishes a notice with its secrets hidden. An error in `facts.error` becomes the strings `error` and `stack`. */

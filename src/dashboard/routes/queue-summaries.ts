@@ -1,4 +1,3 @@
-import { groupBy } from '../../core/maps.ts'
 import type { Finding, Rates, Stats } from '../../index.ts'
 import type { DrainTime } from '../../metrics/drain-times.ts'
 import { joinActivity } from '../../metrics/kind-activity.ts'
@@ -22,7 +21,7 @@ export function toQueueSummaries({
   drainTimes,
 }: Sources): readonly QueueSummaryResponse[] {
   const trendsOf = createTrendReader(rates)
-  const queues = groupBy(joinActivity(stats, rates), (each) => each.stats.queue)
+  const queues = Map.groupBy(joinActivity(stats, rates), (each) => each.stats.queue)
   const byLevel = findings.toSorted((one, other) => rankOf(one) - rankOf(other))
   return [...queues].map(([queue, kinds]) => {
     const caused = byLevel.find((each) => isCausedBy(each, kinds))

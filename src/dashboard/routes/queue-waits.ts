@@ -1,6 +1,5 @@
 import type { Wait } from '../../core/contracts/client-context.ts'
 import { sumCounts } from '../../core/counts.ts'
-import { groupBy } from '../../core/maps.ts'
 import type { QueueRecord } from '../../index.ts'
 import { queueKindKey } from '../../metrics/worker-counts.ts'
 import type { KindResponse, WaitReason, WaitResponse } from '../api-types/overview.ts'
@@ -14,7 +13,7 @@ export function toWaitResponses(
   known: readonly Wait[],
 ): readonly WaitResponse[] {
   const settings = new Map(queues.map((each) => [each.queue, each]))
-  const knownOf = groupBy(known, ({ queue, kind }) => queueKindKey(queue, kind))
+  const knownOf = Map.groupBy(known, ({ queue, kind }) => queueKindKey(queue, kind))
   const counted = kinds.flatMap((kind) =>
     waitsOf(kind, settings.get(kind.queue), knownOf.get(queueKindKey(kind.queue, kind.kind)) ?? []),
   )

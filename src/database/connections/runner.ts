@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { isTraced, statementChannel } from '../../core/contracts/telemetry.ts'
+import { statementChannel } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { Queryable, Row } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
@@ -53,7 +53,7 @@ export function rowsOf<Result>(rows: readonly Row[]): readonly Result[] {
 export function withTracing(queryable: Queryable, lane: string, origin: Origin): Queryable {
   return {
     query(query) {
-      if (!isTraced(statementChannel)) return queryable.query(query)
+      if (!statementChannel.hasSubscribers) return queryable.query(query)
       const context = { origin, statement: query.name, lane }
       return statementChannel.tracePromise(() => queryable.query(query), context)
     },

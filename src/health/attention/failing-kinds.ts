@@ -1,4 +1,3 @@
-import { groupBy } from '../../core/maps.ts'
 import { sum } from '../../core/numbers.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -57,8 +56,8 @@ export async function readFailingKinds(
     }),
     runner.run(recentDeaths, { kinds, since: times.since, max_rows: MAX_DEATHS }),
   ])
-  const periodsOf = groupBy(periods, ({ kind }) => kind)
-  const deathsOf = groupBy(deaths, ({ kind }) => kind)
+  const periodsOf = Map.groupBy(periods, ({ kind }) => kind)
+  const deathsOf = Map.groupBy(deaths, ({ kind }) => kind)
   return rows.map((row) => ({
     ...row,
     ...judgeRuns(periodsOf.get(row.kind) ?? [], deathsOf.get(row.kind) ?? [], windows),

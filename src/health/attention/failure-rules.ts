@@ -1,5 +1,4 @@
 import { cappedCount } from '../../core/counts.ts'
-import { groupBy } from '../../core/maps.ts'
 import { groupOf, queueOf } from '../../core/stored-queue.ts'
 import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
@@ -107,7 +106,7 @@ export function missingPatches({ command, missingPatches: rows }: Facts): readon
 
 /** Queues that are on hold for an outage, entirely or for some of their groups. */
 export function providersDown({ command, outages }: Facts): readonly Finding[] {
-  return [...groupBy(outages, ({ queue }) => queueOf(queue))].flatMap(([queue, holds]) => {
+  return [...Map.groupBy(outages, ({ queue }) => queueOf(queue))].flatMap(([queue, holds]) => {
     // A queue is sorted before its groups.
     const [first] = holds
     if (first === undefined) return []

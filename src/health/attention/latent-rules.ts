@@ -1,5 +1,4 @@
 import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
-import { groupBy } from '../../core/maps.ts'
 import { sum } from '../../core/numbers.ts'
 import { queueOf } from '../../core/stored-queue.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
@@ -14,7 +13,7 @@ export function latentWithoutWorker({ now, latent, claimers, command }: Facts): 
       ? []
       : { ...row, since },
   )
-  return [...groupBy(unclaimed, ({ queue }) => queueOf(queue))].map(([queue, rows]) => {
+  return [...Map.groupBy(unclaimed, ({ queue }) => queueOf(queue))].map(([queue, rows]) => {
     const oldest = rows.reduce((one, other) => (other.since < one.since ? other : one))
     const kinds = formatNames([...new Set(rows.map(({ kind }) => kind))])
     const count = formatCount(sum(rows.map(({ jobs }) => jobs)), 'job')

@@ -14,7 +14,6 @@ import { FULL_WORKERS_THRESHOLD_MS, holdersOf, isFull, stallOf } from './slots.t
 import type { Stall } from './slots.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
 import type { TargetOf } from '../targets.ts'
-import { groupBy } from '../../core/maps.ts'
 
 /** The due jobs of one kind in a queue that is not paused. */
 export interface DueJobs {
@@ -304,7 +303,7 @@ export function hasNoWorker({ claims }: DueJobs): boolean {
 
 /** The queue whose job has waited longest comes first. */
 function byQueue(due: readonly DueJobs[]): readonly (readonly [string, readonly DueJobs[]])[] {
-  return [...groupBy(due.toSorted(byAge), ({ jobs }) => jobs.queue)]
+  return [...Map.groupBy(due.toSorted(byAge), ({ jobs }) => jobs.queue)]
 }
 
 function byAge(one: DueJobs, other: DueJobs): number {

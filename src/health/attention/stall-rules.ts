@@ -1,5 +1,4 @@
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
-import { groupBy } from '../../core/maps.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { Finding } from '../finding.ts'
 import { ofRule } from '../rules.ts'
@@ -32,7 +31,7 @@ export function withStalls(
 ): readonly Finding[] {
   const findings = [...others]
   const stalls = findStalls(facts, targetOf)
-  for (const [kind, [first, ...more]] of groupBy(stalls, ({ job }) => job.kind)) {
+  for (const [kind, [first, ...more]] of Map.groupBy(stalls, ({ job }) => job.kind)) {
     if (first === undefined || others.some((each) => explainsFailures(each, first.job))) continue
     const finding = keepsFailing(facts, first, more.length)
     if (!extend(findings, { rule: 'runs-fail', subject: kind }, finding)) findings.push(finding)
@@ -53,7 +52,7 @@ export function withStalls(
       !named.has(job_id) &&
       !(is_due && lateQueues.has(queueOf(queue))),
   )
-  for (const [queue, all] of groupBy(late, (each) => queueOf(each.queue))) {
+  for (const [queue, all] of Map.groupBy(late, (each) => queueOf(each.queue))) {
     // A delay or a sleep must not hide a failure.
     const first = all.find(({ failures }) => failures > 0) ?? all[0]
     if (first === undefined) continue
@@ -71,7 +70,7 @@ export function withStalls(
 
 /** One finding for each queue that has none about blocked work yet. */
 function blockedKeys({ now, command, keyBlockers }: Facts, others: readonly Finding[]): Finding[] {
-  const byQueue = groupBy(keyBlockers, ({ queue }) => queueOf(queue))
+  const byQueue = Map.groupBy(keyBlockers, ({ queue }) => queueOf(queue))
   return [...byQueue].flatMap(([subject, [first, ...more]]) => {
     const isReported = others.some(
       (each) => each.rule === 'blocked-too-long' && each.subject === subject,

@@ -1,5 +1,4 @@
 import { formatCount, formatNames } from '../../core/format/quantities.ts'
-import { groupBy } from '../../core/maps.ts'
 import { sum } from '../../core/numbers.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { WORKER_ROW_TTL_MS } from '../../worker/maintenance/heartbeat.ts'
@@ -32,7 +31,7 @@ export async function checkSchedules(
       !completed.some((each) => each.queue === queue && each.kind === kind) &&
       !reported.some((each) => (each.code === 'kind-unknown' ? each.subject : each.kind) === kind),
   )
-  const findings = [...groupBy(unreported, ({ kind }) => kind)].map(([kind, own]) => {
+  const findings = [...Map.groupBy(unreported, ({ kind }) => kind)].map(([kind, own]) => {
     const count = sum(own.map(({ schedules }) => schedules))
     const schedule = own[0]?.schedule ?? ''
     return createFinding('warning', 'kind-unknown', {

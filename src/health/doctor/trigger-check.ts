@@ -4,7 +4,6 @@ import { quoted } from '../../database/namespace.ts'
 import type { Finding } from '../finding.ts'
 import type { CheckContext, CheckResult } from './check.ts'
 import { skippedHooks, skippedTriggers, strandedMessages } from './trigger-statements.ts'
-import { groupBy } from '../../core/maps.ts'
 
 const ERROR = { code: 'schema-differs', level: 'error', since: null } as const
 const CREATED_TRIGGER = /^create (?:or replace |constraint )?trigger \{\{(\w+)\}\}/gm
@@ -24,17 +23,19 @@ export async function checkTriggers({
   )
   const rows = await runner.run(skippedTriggers, { schema, names: JSON.stringify(names) })
   const disabled = rows.filter(({ is_disabled }) => is_disabled)
-  const findings = [...groupBy(disabled, (row) => row.table_name)].map(([table, own]): Finding => {
-    const triggers = own.map(({ name }) => name)
-    const actions = triggers.map((name) => `enable trigger ${quoted(name)}`)
-    const alter = `alter table ${quoted(schema)}.${quoted(table)}`
-    return {
-      ...ERROR,
-      subject: table,
-      message: `it has disabled triggers that Millrace needs: ${triggers.join(', ')}.`,
-      cure: citus?.enableTriggersSql(alter, triggers, prefix) ?? `${alter} ${actions.join(', ')}`,
-    }
-  })
+  const findings = [...Map.groupBy(disabled, (row) => row.table_name)].map(
+    ([table, own]): Finding => {
+      const triggers = own.map(({ name }) => name)
+      const actions = triggers.map((name) => `enable trigger ${quoted(name)}`)
+      const alter = `alter table ${quoted(schema)}.${quoted(table)}`
+      return {
+        ...ERROR,
+        subject: table,
+        message: `it has disabled triggers that Millrace needs: ${triggers.join(', ')}.`,
+        cure: citus?.enableTriggersSql(alter, triggers, prefix) ?? `${alter} ${actions.join(', ')}`,
+      }
+    },
+  )
   if (disabled.length < rows.length) {
     findings.push({
       ...ERROR,

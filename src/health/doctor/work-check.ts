@@ -17,7 +17,6 @@ import { olderWorkers } from '../../worker/presence/heartbeat-statements.ts'
 import { lapsedLeases } from '../attention/failure-rules.ts'
 import { MAX_COUNTED_LEASES } from '../attention/failure-statements.ts'
 import { createCommand } from '../command.ts'
-import { groupBy } from '../../core/maps.ts'
 
 /** The rule `leases-expired`, under the code that `diagnose()` has for it. */
 export async function checkLeases({
@@ -72,7 +71,7 @@ export async function checkFutureJobs(
     if (times.length < jobs.length) return 'waits for its turn in an outbox'
     return `is due in ${formatAge(Math.min(...times) - now)}`
   }
-  const unserved = [...groupBy(later, ({ queue }) => queue)]
+  const unserved = [...Map.groupBy(later, ({ queue }) => queue)]
     .filter(([queue]) => !claimers.servesQueue(queue))
     .map(([queue, jobs]) =>
       createFinding('warning', 'queue-unserved', {
@@ -81,7 +80,7 @@ export async function checkFutureJobs(
         cure: `Start a worker for it: ${command(`work <module> ${flag('--queue', queue)}`)}${moveCure(facts, jobs)}`,
       }),
     )
-  const unknown = [...groupBy(later, ({ kind }) => kind)]
+  const unknown = [...Map.groupBy(later, ({ kind }) => kind)]
     .filter(([kind]) => !claimers.handlesKind(kind))
     .map(([kind, jobs]) =>
       createFinding('warning', 'kind-unknown', {

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { append, groupBy } from '../../core/maps.ts'
+import { append } from '../../core/maps.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
@@ -153,7 +153,7 @@ export function createKeyedBatches({
   }
 
   function retryAlone(calls: readonly Call[], failure: Failure): void {
-    const byKeys = groupBy(calls, ({ job }) => kindAndKey(job))
+    const byKeys = Map.groupBy(calls, ({ job }) => kindAndKey(job))
     for (const [key, ofKey] of byKeys) void writeInTurn(key, ofKey, failure)
     // Without a connection each further batch could take as long as the connect timeout.
     if (!(failure.error instanceof DatabaseError) || failure.error.statement !== null) return

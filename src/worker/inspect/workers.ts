@@ -1,4 +1,3 @@
-import { groupBy } from '../../core/maps.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -106,7 +105,7 @@ export function createWorkers({ runner, clock }: WorkersOptions): Workers {
         alive_after: instantText(now - WORKER_ALIVE_TTL_MS),
         now: instantText(now),
       })
-      const ofWorker = groupBy(rows, (row) => row.holder)
+      const ofWorker = Map.groupBy(rows, (row) => row.holder)
       return [...ofWorker.values()].flatMap(recordOf)
     },
   }

@@ -1,4 +1,3 @@
-import { groupBy } from '../../core/maps.ts'
 import type { ChunkIdentity, StoredChunk } from './marks.ts'
 
 export type EmittedChunk = Omit<ChunkIdentity, 'before'>
@@ -123,6 +122,9 @@ class ChunkIndex {
   }
 
   #groupByHash({ positions, start }: ChunkList): Map<string | undefined, number[]> {
-    return groupBy(positions.slice(start).toReversed(), (position) => this.#stored[position]?.hash)
+    return Map.groupBy(
+      positions.slice(start).toReversed(),
+      (position) => this.#stored[position]?.hash,
+    )
   }
 }

@@ -1,5 +1,4 @@
 import { retryDelay } from '../../core/backoff.ts'
-import { groupBy } from '../../core/maps.ts'
 import type { ExpiredLeaseRow, LostRow } from '../lease/lease-statements.ts'
 import { isFleetWorker } from '../worker-context.ts'
 
@@ -46,7 +45,7 @@ const MAX_DOUBLINGS = 4
 const MAX_EXTRA_DELAY_MS = 6 * 3_600_000
 
 export function lossesOf(rows: readonly LostRow[]): Losses {
-  const byWorker = groupBy(rows, (row) => row.worker)
+  const byWorker = Map.groupBy(rows, (row) => row.worker)
   return new Map([...byWorker].map(([worker, lost]) => [worker, lossOf(lost)]))
 }
 

@@ -141,7 +141,7 @@ describe('a batch that fails', () => {
       sqlstate: fc.constantFrom(...SQLSTATES),
     })
     await fc.assert(
-      fc.asyncProperty(cases, async ({ size, bad, sqlstate }) => {
+      fc.property(cases, async ({ size, bad, sqlstate }) => {
         let flushes = 0
         const { add } = createBatcher<number, number>({
           flush: async (items) => {
@@ -234,9 +234,9 @@ describe('the size of a batch', () => {
     expect(countFitting([])).toBe(0)
   })
 
-  test('never loses an item: all batches together have every item', () => {
+  test('never loses an item: all batches together have every item', async () => {
     const sizes = fc.array(fc.integer({ min: 0, max: MAX_BATCH_BYTES + 10 }), { maxLength: 40 })
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, (input) => {
         let left = input
         const pieces: (readonly number[])[] = []

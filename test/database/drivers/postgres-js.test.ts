@@ -1,6 +1,6 @@
 // @module-tag slow
 import postgres from 'postgres'
-import { describe } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js/postgres-js.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { conformance } from './conformance.ts'
@@ -17,4 +17,13 @@ describe('postgres.js', () => {
     return { engine, close: () => engine.close().then(database.drop) }
   })
   serverConformance(engineOn)
+
+  test.each([
+    ['channel_binding', 'require'],
+    ['require_auth', 'scram-sha-256'],
+  ])('%s=%s applies to the connections of Millrace too', async (name, value) => {
+    await using database = await freshDatabase()
+    await using engine = engineOn(`${database.url}?${name}=${value}`)
+    await expect(engine.connect({ purpose: 'test', timeoutMs: 5_000 })).rejects.toThrow(value)
+  })
 })

@@ -131,8 +131,8 @@ test('the connection of an older pg client knows its state after the first state
 })
 
 describe.each([
-  ['3.4', async () => postgres],
-  ['4.3', postgres3],
+  ['4', async () => postgres],
+  ['3.4', postgres3],
 ])('postgres.js %s', (_version, library) => {
   let sql: Sql
 

@@ -95,7 +95,7 @@ test(
     const enqueue = ({ kind, options, ...value }: Call) =>
       t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
     await fc.assert(
-      fc.asyncProperty(calls, async (all) => {
+      fc.property(calls, async (all) => {
         const serial: (EnqueueResult | string)[] = []
         for (const call of all) serial.push(await enqueue(call))
         const expected = await stateAfter(t, serial)

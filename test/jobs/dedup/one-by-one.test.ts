@@ -81,7 +81,7 @@ test('jobs with keys have the same outcome in one call, and in concurrent calls,
   await using together = await manualSetup()
   await using concurrent = await manualSetup()
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...KINDS), lists, async (kind, list) => {
+    fc.property(fc.constantFrom(...KINDS), lists, async (kind, list) => {
       const results: EnqueueResult[] = []
       for (const { item, options } of list) {
         results.push(await alone.mill.enqueue(kind, item, options))

@@ -23,8 +23,8 @@ const policies: fc.Arbitrary<Policy> = fc.record({
   }),
 })
 
-test('every policy comes back as it was', () => {
-  fc.assert(
+test('every policy comes back as it was', async () => {
+  await fc.assert(
     fc.property(policies, (policy) => {
       expect(decodePolicy(encodePolicy(policy))).toEqual(policy)
     }),

@@ -157,7 +157,7 @@ test.each(['PostgreSQL', 'PGlite'])(
   async (engine) => {
     await using t = await setup()
     await using pglite = engine === 'PGlite' ? await startPglite() : undefined
-    const texts = fc.sample(messages, { seed: 1, numRuns: 4_000 })
+    const texts = await fc.sample(messages, { seed: 1, numRuns: 4_000 })
     const text = `select ${withoutVariablesSql('m')} as key from json_array_elements_text($1::text::json) m`
     const values = [JSON.stringify(texts)]
     const { rows } = await (pglite === undefined

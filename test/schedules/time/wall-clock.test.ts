@@ -74,13 +74,13 @@ function wallIn(zone: string): (at: number) => number {
 test(
   'around any clock change the fires are those that a wall clock shows',
   { tags: ['slow'] },
-  () => {
+  async () => {
     const zones = ['Europe/Berlin', 'America/New_York', 'Australia/Lord_Howe', 'Africa/Casablanca']
     const changes = ['2025-03-30', '2025-10-26', '2025-03-09', '2025-11-02', '2025-10-05']
     const days = [...changes, '2025-04-06', '2025-02-23', '2025-04-06']
     const minutes = fc.constantFrom('0', '30', '15,45', '*/20', '59')
     const hours = fc.constantFrom('*', '2', '1', '0-3', '1,2', '*/2', '3', '0-23')
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...zones),
         fc.constantFrom(...days),

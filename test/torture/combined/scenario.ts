@@ -98,7 +98,7 @@ function runOnBuild(build: string): boolean {
     const args = process.argv
       .slice(2)
       .filter((arg, index, all) => !arg.startsWith('--build') && all[index - 1] !== '--build')
-    const command = ['scripts/run.mjs', join(folder, 'test/torture/main.ts'), ...args]
+    const command = [join(folder, 'test/torture/main.ts'), ...args]
     return spawnSync(process.execPath, command, { stdio: 'inherit' }).status === 0
   } finally {
     rmSync(folder, { recursive: true, force: true })

@@ -62,4 +62,4 @@ function resetNodeSockets(
 process.on('disconnect', () => process.exit())
 if (!process.connected) process.exit()
 await work(JSON.parse(process.argv[2] ?? ''))
-process.disconnect()
+process.disconnect?.()

@@ -6,8 +6,8 @@ import { checkHistory } from './check.ts'
 import { buildHistory, histories } from './generated.ts'
 import { MUTATIONS } from './mutations.ts'
 
-test('a history that keeps all promises has no violations', () => {
-  fc.assert(
+test('a history that keeps all promises has no violations', async () => {
+  await fc.assert(
     fc.property(histories, (spec) => {
       expect(checkHistory(buildHistory(spec))).toEqual([])
     }),
@@ -15,9 +15,9 @@ test('a history that keeps all promises has no violations', () => {
   )
 })
 
-test.each([...MUTATIONS])('the checker detects in any history that %s', (_what, mutation) => {
+test.each([...MUTATIONS])('the checker detects in any history that %s', async (_what, mutation) => {
   let mutated = 0
-  fc.assert(
+  await fc.assert(
     fc.property(histories, fc.nat(), (spec, which) => {
       const facts: readonly Fact[] = buildHistory(spec)
       const mutant = mutation(facts, which)

@@ -62,4 +62,4 @@ async function work({ url, log, kinds }: WorkerSettings): Promise<void> {
 process.on('disconnect', () => process.exit())
 const settings: WorkerSettings = JSON.parse(process.argv[2] ?? '')
 await work(settings)
-process.disconnect()
+process.disconnect?.()

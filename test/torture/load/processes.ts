@@ -24,15 +24,13 @@ export function loadProducer(settings: LoadProducerSettings): Promise<LoadProces
   return start('producer-process.ts', settings)
 }
 
-const RUNNER = fileURLToPath(new URL('../../../scripts/run.mjs', import.meta.url))
-
 async function start(
   program: string,
   settings: LoadWorkerSettings | LoadProducerSettings,
 ): Promise<LoadProcess> {
   const path = fileURLToPath(new URL(program, import.meta.url))
   // Does not inherit this process's flags, which may be those of the test runner.
-  const child = fork(RUNNER, [path, JSON.stringify(settings)], { execArgv: [] })
+  const child = fork(path, [JSON.stringify(settings)], { execArgv: [] })
   const exit = once(child, 'exit')
   let count = 0
   child.on('message', (message: Message) => {

@@ -53,7 +53,7 @@ async function produce({ url }: LoadProducerSettings): Promise<void> {
   clearInterval(reportTimer)
   sendToParent({ what: 'count', count: enqueued })
   await mill.close()
-  process.disconnect()
+  process.disconnect?.()
 }
 
 function owesNothing(): number {

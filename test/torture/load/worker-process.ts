@@ -45,7 +45,7 @@ async function work({ url, concurrency }: LoadWorkerSettings): Promise<void> {
     stopListening()
     await worker.stop()
     await mill.close()
-    process.disconnect()
+    process.disconnect?.()
   }
 
   async function handleCommand(command: Command): Promise<void> {

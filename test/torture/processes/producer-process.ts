@@ -167,4 +167,4 @@ function emitEnqueued(
 process.on('disconnect', () => process.exit())
 const settings: ProducerSettings = JSON.parse(process.argv[2] ?? '')
 await produce(settings)
-process.disconnect()
+process.disconnect?.()

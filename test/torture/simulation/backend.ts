@@ -40,7 +40,7 @@ export function createBackend(port: number): Backend {
   }
 
   const socket = connect({ port, host: '127.0.0.1', noDelay: true })
-    .on('data', (chunk) => read(chunk).forEach(receive))
+    .on('data', (chunk: Buffer) => read(chunk).forEach(receive))
     .on('error', () => undefined)
     // The server closes the socket only by exiting, so its locks have been released.
     .on('close', () => finish('closed'))

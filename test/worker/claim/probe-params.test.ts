@@ -39,9 +39,9 @@ function rowsOf(
 test(
   'the ranges stand for exactly the probes, and with one kind set in their order',
   { tags: ['slow'] },
-  () => {
+  async () => {
     const moved = fc.array(fc.tuple(fc.nat(9), fc.nat(9), fc.nat(3)), { maxLength: 60 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(3), moved, (caps, marks) => {
         const rows = rowsOf(caps, marks)
         const expand = ({ probes }: { probes: string }) => {

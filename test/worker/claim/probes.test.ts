@@ -213,7 +213,7 @@ test('a row that a scan missed lowers the position of its probe alone', () => {
   expect(lowerPositions([{ queue: null, worked: 1, has_groups: false }], positions)).toBe(false)
 })
 
-test('no scan position ever passes a due job that could have been claimed and was not', () => {
+test('no scan position ever passes a due job that could have been claimed and was not', async () => {
   const jobs = fc.array(
     fc.record({
       queue: fc.constantFrom('a', 'b'),
@@ -224,7 +224,7 @@ test('no scan position ever passes a due job that could have been claimed and wa
     { maxLength: 30 },
   )
   const space: ProbeSpace = { ...capped, queues: ['a', 'b'] }
-  fc.assert(
+  await fc.assert(
     fc.property(
       jobs,
       fc.integer({ min: 1, max: 8 }),

@@ -80,7 +80,7 @@ test('the positions of one queue are never mistaken for those of another, whatev
   expect(positions.of(tricky)).toEqual({ due: 8_750, id: '' })
 })
 
-test('a row that was announced since the last scan is never hidden', () => {
+test('a row that was announced since the last scan is never hidden', async () => {
   const events = fc.array(
     fc.oneof(
       fc.record({ type: fc.constant('hint' as const), due: fc.integer({ min: 0, max: 10_000 }) }),
@@ -94,7 +94,7 @@ test('a row that was announced since the last scan is never hidden', () => {
     ),
     { maxLength: 50 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(events, (steps) => {
       const positions = createScanPositions()
       let announced = Number.POSITIVE_INFINITY

@@ -38,7 +38,7 @@ test('a kind or a queue without a cap has as many slots as the worker', () => {
   expect([slots.freeOfKind('light'), slots.freeOfQueue('other')]).toEqual([4, 4])
 })
 
-test('after any sequence of taken and freed slots no count is negative, above its cap, or lost', () => {
+test('after any sequence of taken and freed slots no count is negative, above its cap, or lost', async () => {
   const runs = fc.array(
     fc.record({
       kind: fc.constantFrom('heavy', 'light'),
@@ -47,7 +47,7 @@ test('after any sequence of taken and freed slots no count is negative, above it
     }),
     { maxLength: 200 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(runs, (steps) => {
       const slots = createTestSlots(5, 2, 3)
       const inside: { kind: string; queue: string }[] = []

@@ -141,7 +141,7 @@ test('an error whose causes are circular is not a shutdown, and the search ends'
   expect(isShutdown(circle, aborted(new ShutdownError()))).toBe(false)
 })
 
-test('whatever a handler throws, its outcome can be stored', () => {
+test('whatever a handler throws, its outcome can be stored', async () => {
   const hostile = new Proxy(
     {},
     {
@@ -153,7 +153,7 @@ test('whatever a handler throws, its outcome can be stored', () => {
       },
     },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything({ withNullPrototype: true, withBigInt: true }), (thrown) => {
       const update = afterThrow(run({ remarks: {} }), thrown)
       expect(update.outcome).toBe('retried')
@@ -164,8 +164,8 @@ test('whatever a handler throws, its outcome can be stored', () => {
   expect(isShutdown(hostile, aborted(new ShutdownError()))).toBe(false)
 })
 
-test('delays are integer milliseconds, failures never decrease, and the last failure always ends the job', () => {
-  fc.assert(
+test('delays are integer milliseconds, failures never decrease, and the last failure always ends the job', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 50 }),
       fc.integer({ min: 1, max: 50 }),

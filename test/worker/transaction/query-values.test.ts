@@ -186,7 +186,7 @@ async function withParsers(driver: string): Promise<Mill> {
 test.each([
   ['node-postgres', 'user_id'],
   ['postgres.js', 'userId'],
-  ['postgres.js 4', 'userId'],
+  ['postgres.js 3', 'userId'],
   ['embedded', 'user_id'],
 ])(
   "on %s, the application's parsers and transforms apply only to tx.query",

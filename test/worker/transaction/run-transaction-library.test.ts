@@ -171,7 +171,7 @@ test(
   },
 )
 
-test('postgres.js 4 opens the transaction of a run', { tags: ['slow'] }, async () => {
+test('postgres.js 3 opens the transaction of a run', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const createSql = await postgres3()
   const db = createSql(bench.url, { max: 2 })

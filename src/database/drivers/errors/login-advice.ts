@@ -56,7 +56,7 @@ export function withoutLoneUser(error: unknown, { loneUser = '' }: LoginContext)
   let hidden = message
   const shortest = Math.min(loneUser.length, MIN_QUOTED_LENGTH)
   for (let length = loneUser.length; length >= shortest; length -= 1) {
-    const name = loneUser.slice(0, length).replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')
+    const name = RegExp.escape(loneUser.slice(0, length))
     hidden = hidden.replaceAll(new RegExp(`(?<!\\w)${name}(?!\\w)`, 'g'), '***')
   }
   if (hidden === message) return error

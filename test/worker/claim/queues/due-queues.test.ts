@@ -16,8 +16,8 @@ function queueOrder(due: DueQueues): string {
   return due.next(BUDGET, ANY).map(storedText).join(' ')
 }
 
-test('queues come in the order of their due times, those of one time together', () => {
-  fc.assert(
+test('queues come in the order of their due times, those of one time together', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 20 })), (instants) => {
       const times = createDueTimes()
       for (const due of instants) times.add(due, String(due))

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../../core/maps.ts'
 import type {
   KindResponse,
   OverviewResponse,
@@ -25,8 +24,8 @@ export interface QueueFacts {
 
 export function queuesOf(overview: OverviewResponse | null): readonly QueueFacts[] {
   if (overview === null) return []
-  const kindsOf = groupBy(overview.kinds, ({ queue }) => queue)
-  const waitsOf = groupBy(overview.waits, ({ queue }) => queue)
+  const kindsOf = Map.groupBy(overview.kinds, ({ queue }) => queue)
+  const waitsOf = Map.groupBy(overview.waits, ({ queue }) => queue)
   const summaries = new Map(overview.queues?.map((each) => [each.queue, each]))
   const limits = new Map(overview.limitedQueues.map((each) => [each.queue, each.limits]))
   const paused = new Set(overview.pausedQueues)
