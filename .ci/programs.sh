@@ -4,7 +4,6 @@ fast_postgres=${TMPDIR:-/tmp}/millrace-conda-postgres-18-$UID
 export PATH="$PATH:/usr/sbin:$PWD/build/promtool/usr/bin"
 # The same engine as the full browser, for a third less CPU time.
 export CHROMIUM=${CHROMIUM:-/usr/bin/chromium-headless-shell}
-# Node 20 ignores it.
 export NODE_COMPILE_CACHE=$PWD/build/compile-cache
 
 install_programs() {
@@ -42,9 +41,4 @@ install_fast_postgres() {
 
 use_fast_postgres() {
   if [ -f "$fast_postgres/installed" ]; then export MILLRACE_TEST_NATIVE=$fast_postgres; fi
-}
-
-# Runs a command on the matrix's Node 24, which is faster. It exists only for Linux on x64.
-on_node_24() {
-  PATH="$PWD/test/matrix/node_modules/node-24/bin:$PATH" "$@"
 }

@@ -28,8 +28,6 @@ updates:
       - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']
       # Ignore only a major version that is tested under another name, so that the next one is proposed.
-      - dependency-name: postgres # postgres-4
-        versions: ['4.x']
       - dependency-name: prisma # @prisma/orm-postgres
         versions: ['8.x']
 

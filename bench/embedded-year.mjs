@@ -26,7 +26,7 @@ const directory = mkdtempSync(join(tmpdir(), 'millrace-year-'))
 const round = (value) => Number(value.toFixed(2))
 
 function cpuMs() {
-  const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage()
+  const { user, system } = process.threadCpuUsage()
   return (user + system) / 1_000
 }
 

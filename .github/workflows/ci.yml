@@ -22,7 +22,7 @@ jobs:
         part: [tests, long, platforms]
     # .ci/run installs Debian packages, which needs root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size=1g
     steps:
       - uses: actions/checkout@v7
@@ -44,7 +44,7 @@ jobs:
           - os: macos-latest
           - os: windows-latest
           - os: ubuntu-latest
-            container: node:24-alpine
+            container: node:26-alpine
     steps:
       - uses: actions/checkout@v7
         with:
@@ -52,6 +52,6 @@ jobs:
       - uses: actions/setup-node@v7
         if: ${{ !matrix.container }}
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci --no-audit --no-fund
       - run: npm run demo

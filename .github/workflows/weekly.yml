@@ -23,7 +23,7 @@ jobs:
           - matrix
     # install_programs installs Debian packages, which needs root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size=1g
     steps:
       - uses: actions/checkout@v7

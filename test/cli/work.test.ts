@@ -175,18 +175,15 @@ test('a missing module and a module that throws are reported', { tags: ['slow'] 
   expect(lacking).toMatchObject({ code: 4, err: expect.stringContaining('not-here.mjs') })
 })
 
-// From 22.18 on Node runs it by itself.
-const runsTypescript = 'typescript' in process.features && process.features.typescript !== false
-
-test.skipIf(runsTypescript)(
-  'on a Node version that cannot run TypeScript the error says what to do',
+test(
+  'for TypeScript that Node cannot run, the error says what to do',
   { tags: ['slow'] },
   async () => {
-    await using folder = await moduleFolder({ 'handlers.ts': 'export const a: number = 1' })
+    await using folder = await moduleFolder({ 'handlers.mts': 'export enum Size { Small }' })
 
-    expect(await run(['work', folder.path('handlers.ts')])).toMatchObject({
+    expect(await run(['work', folder.path('handlers.mts')])).toMatchObject({
       code: 2,
-      err: expect.stringContaining('--import tsx'),
+      err: expect.stringMatching(/enum.*--import tsx/s),
     })
   },
 )

@@ -63,9 +63,7 @@ test('the workflow that kills its process continues as the page shows', () => {
   const starts = [node('crash.mjs'), node('crash.mjs')]
 
   expect(starts.map(({ signal, status }) => signal ?? status)).toEqual(['SIGKILL', 0])
-  expect(starts.map(({ stdout }) => `$ node --import tsx crash.mts\n${stdout}`).join('')).toBe(
-    shown,
-  )
+  expect(starts.map(({ stdout }) => `$ node crash.mts\n${stdout}`).join('')).toBe(shown)
 })
 
 function node(...argv: readonly string[]) {

@@ -19,7 +19,7 @@ function combinesTimeout(text: string): boolean {
   )
 }
 
-// On Node 20 and 24.16, a garbage collection drops such a timeout, so the work that it limits can hang forever.
+// On Node 26.5, a garbage collection drops such a timeout, so the work that it limits can hang forever.
 test('no page, doc comment or example passes a timeout to AbortSignal.any', () => {
   const paths = ['README.md', ...['docs', 'src', 'examples'].flatMap(filesIn)]
   expect(

@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { isHandlers } from '../../index.ts'
 import type { Fleet, Handlers, Mill, WorkerOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { messageOf } from '../../core/error-message.ts'
 import { isObject } from '../../core/objects.ts'
 
 /** The exports of a module that `millrace work` uses. */
@@ -65,8 +66,8 @@ function importProblem(
   { command, example }: { command: string; example: string },
 ): string | undefined {
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
-  if (code === 'ERR_UNKNOWN_FILE_EXTENSION') {
-    return `this version of Node cannot run TypeScript. Compile the module, or run the command with a loader: node --import tsx node_modules/millrace/dist/cli/main.js ${command} …`
+  if (code === 'ERR_UNKNOWN_FILE_EXTENSION' || code === 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX') {
+    return `${messageOf(cause)}. Compile the module, or run the command with a loader: node --import tsx node_modules/millrace/dist/cli/main.js ${command} …`
   }
   const isAbsent =
     code === 'ERR_MODULE_NOT_FOUND' && 'url' in Object(cause) && Object(cause).url === url
