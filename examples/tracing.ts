@@ -52,7 +52,7 @@ await provider.shutdown()
 function printBelow(parent: string | undefined, indent: string): void {
   for (const span of spans.filter((each) => each.parentSpanContext?.spanId === parent)) {
     const { 'messaging.millrace.outcome': outcome } = span.attributes
-    const end = outcome === undefined ? '' : `: ${String(outcome)}`
+    const end = typeof outcome === 'string' ? `: ${outcome}` : ''
     console.log(`${indent}${span.name}${end}`)
     printBelow(span.spanContext().spanId, `${indent}  `)
   }

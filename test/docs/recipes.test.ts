@@ -75,8 +75,7 @@ test('polling outlasts a dozen failed polls within an hour', async () => {
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failures: 12 })
 })
 
-// The recipe has `await using`.
-test.runIf(Number.parseInt(process.versions.node) >= 24)(
+test(
   'the manual claim does not send a job whose lease expired during the previous one',
   { tags: ['slow'] },
   async () => {

@@ -21,6 +21,7 @@ declare const kit: TestMill
 declare class User {
   name: string
   joinedAt: Date
+  // oxlint-disable-next-line no-unused-private-class-members -- only its type is tested
   private readonly secret: string
   greet(): string
 }

@@ -246,7 +246,8 @@ test.each(['completes', 'dies', 'is cancelled', 'expires'])(
     const id = await startFlow(t.mill, handler, { expires: '1h' })
     const [childId = ''] = await childrenOf(t.sql, id)
     const [leafId = ''] = await childrenOf(t.sql, childId)
-    await Promise.all([untilSuspended(t.sql, id), untilSuspended(await t.session(), childId)])
+    const other = await t.session()
+    await Promise.all([untilSuspended(t.sql, id), untilSuspended(other, childId)])
 
     if (how === 'expires') t.clock.leap(7_200_000)
     else await (how === 'is cancelled' ? t.mill.jobs.cancel(id) : t.mill.signal(flow, id, 'go'))

@@ -41,7 +41,7 @@ async function recordTraffic(route: 'direct' | 'pooler') {
 
 describe.each([
   { driver: 'node-postgres', sourceOf: (url: string): Database => url, direct: 3, pooler: 3 },
-  { driver: 'postgres.js', sourceOf: (url: string) => postgres(url), direct: 6, pooler: 4 },
+  { driver: 'postgres.js', sourceOf: (url: string) => postgres(url), direct: 4, pooler: 4 },
 ])('a producer with $driver', ({ sourceOf, ...roundTrips }) => {
   // With a manual clock, no statement depends on the speed of the machine.
   async function openAt(url: string, clock = createManualClock(NOON)) {

@@ -16,13 +16,13 @@ test('where only one priority has jobs, or there is one slot before the first tu
   expect(reserveSlots({ filled: 0, free: 0, ratio: 4, ranks: 2 })).toEqual([[], []])
 })
 
-test('however many slots are free at a time, each turn is given once, and shares are exact over every period', () => {
+test('however many slots are free at a time, each turn is given once, and shares are exact over every period', async () => {
   const setting = record({
     ratio: integer({ min: 2, max: 6 }),
     ranks: integer({ min: 1, max: 4 }),
     windows: array(integer({ min: 0, max: 40 }), { maxLength: 60 }),
   })
-  assert(
+  await assert(
     property(setting, ({ ratio, ranks, windows }) => {
       const shares = Array.from({ length: ranks }, () => 0)
       let filled = 0
@@ -42,8 +42,8 @@ test('however many slots are free at a time, each turn is given once, and shares
   )
 })
 
-test('the shares of k priorities converge to those of the ratio', () => {
-  assert(
+test('the shares of k priorities converge to those of the ratio', async () => {
+  await assert(
     property(integer({ min: 2, max: 5 }), integer({ min: 2, max: 4 }), (ratio, ranks) => {
       const free = ratio ** (ranks - 1) * 50
       const reserved = reserveSlots({ filled: 0, free, ratio, ranks })

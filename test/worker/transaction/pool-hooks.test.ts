@@ -43,13 +43,11 @@ const read = async (tx: MillTransaction) =>
 
 test('the hooks of a pool run once, in its order, for run.transaction and consume', async () => {
   const pool = await createPool({
+    // oxlint-disable-next-line typescript/no-misused-promises -- the pool awaits it
     async onConnect(client) {
       await append(client, 'onConnect')
     },
-    async verify(client, done) {
-      await append(client, 'verify')
-      done()
-    },
+    verify: (client, done) => void append(client, 'verify').then(() => done()),
   })
   await using t = await setup({ database: pool })
   pool.on('connect', (client) => void append(client, 'listener'))
@@ -134,6 +132,7 @@ test("the parsers and formats of a hook do not change Millrace's statements", as
 test('a connection whose hook fails is not used, and costs the job no failure', async () => {
   let calls = 0
   const pool = await createPool({
+    // oxlint-disable-next-line typescript/no-misused-promises -- the pool awaits it
     async onConnect(client) {
       calls += 1
       await client.query(calls === 1 ? 'select 1 / 0' : "set app.tenant = 'a'")

@@ -66,10 +66,13 @@ interface EnqueueAction<T> extends Omit<OnceAction<T>, 'isUnchanged' | 'describe
   readonly notes?: (response: T) => readonly string[]
 }
 
+function describeWarnings({ warnings = [] }: EnqueueResponse): readonly string[] {
+  return warnings.map((text) => `Warning: ${text}`)
+}
+
 /** Sends an action that creates a job. The notice says whether it did. */
 export function enqueueOnce<T extends EnqueueResponse>(action: EnqueueAction<T>): Promise<T> {
-  const { inserted, notes = ({ warnings = [] }) => warnings.map((text) => `Warning: ${text}`) } =
-    action
+  const { inserted, notes = describeWarnings } = action
   return mutateOnce<T>({
     ...action,
     isUnchanged: ({ outcome }) => outcome === 'kept',

@@ -37,9 +37,10 @@ export async function takeKernelLock(path: string): Promise<KernelLock> {
 }
 
 // On Alpine the package's loader accepts only a musl build. There is none, but the Linux build works.
-async function loadBinary(error: unknown): Promise<Addon> {
-  const name = `fs-native-extensions/prebuilds/${process.platform}-${process.arch}/fs-native-extensions.node`
+// The package does not export that file, so its path starts from the loader, which the error names.
+function loadBinary(error: unknown): Addon {
   const loader = property(property(error, 'referrer'), 'href')
-  if (typeof loader !== 'string') return importUnbundled<Addon>(name)
-  return process.getBuiltinModule('node:module').createRequire(loader)(name)
+  if (typeof loader !== 'string') throw error
+  const path = `./prebuilds/${process.platform}-${process.arch}/fs-native-extensions.node`
+  return process.getBuiltinModule('node:module').createRequire(loader)(path)
 }

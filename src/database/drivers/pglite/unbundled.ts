@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { argv, cwd, getBuiltinModule } from 'node:process'
+import { property } from '../property.ts'
 import { isJestWithoutImport, requireWithoutImport } from './jest-sandbox.ts'
 
 /**
@@ -54,7 +55,9 @@ function requireVia<Module>(
     const load = createRequire(createRequire(base).resolve(via))
     const found: Module = isSandboxed ? requireWithoutImport(load.resolve(name)) : load(name)
     return found
-  } catch {
+  } catch (error) {
+    // The package is installed, and only its binary is missing.
+    if (property(error, 'code') === 'ADDON_NOT_FOUND') throw error
     return undefined
   }
 }
