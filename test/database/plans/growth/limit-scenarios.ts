@@ -41,9 +41,9 @@ export const LIMIT_SCENARIOS: Scenarios = {
     const outbox = defineOutbox('message', {
       message: typed<string>(),
       key: () => 'key 1',
-      queue: 'limited',
+      queue: 'webhooks',
     })
-    await mill.queues.limit('limited', { perGroup: { concurrency: 1 } })
+    await mill.queues.limit('webhooks', { perGroup: { concurrency: 1 } })
     for (const text of ['a', 'b']) await mill.send(outbox, text)
     await advance(1_000)
     await mill
