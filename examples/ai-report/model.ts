@@ -1,11 +1,11 @@
 // A local stub, which needs no key and no network. To use a real model, export your provider's instead.
 import { randomInt } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { MockLanguageModelV3 } from 'ai/test'
+import { MockLanguageModelV4 } from 'ai/test'
 
 const TOKEN_MS = 100
 
-export const model = new MockLanguageModelV3({
+export const model = new MockLanguageModelV4({
   async doStream({ prompt, abortSignal: signal }) {
     const [topic = '', ...requests] = prompt
       .flatMap((message) => (message.role === 'user' ? message.content : []))

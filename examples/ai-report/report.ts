@@ -36,12 +36,12 @@ async function ask(
   const messages: ModelMessage[] = [...history, { role: 'user', content }]
   const answer = streamText({ model, messages, abortSignal: signal, maxRetries: 0 })
   // The SDK reports errors and aborts as parts. Unless they are thrown, the step records half an answer.
-  for await (const part of answer.fullStream) {
+  for await (const part of answer.stream) {
     if (part.type === 'text-delta') emit({ type: 'text', text: part.text })
     if (part.type === 'error') throw classify(part.error)
     if (part.type === 'abort') throw signal.reason
   }
-  return [...messages, ...(await answer.response).messages]
+  return [...messages, ...(await answer.responseMessages)]
 }
 
 /** A rejected request is final. All else is retried after a backoff, including a 429. */

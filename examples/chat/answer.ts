@@ -154,7 +154,8 @@ export function readAnswer(mill: Pick<Mill, 'jobs'>, id: string, signal?: AbortS
           if (data.type === 'tool-output-available' || data.type === 'tool-output-error') {
             openCalls.delete(data.toolCallId)
           }
-          writer.write(data)
+          // The other fields of `finish-step` describe tools that the SDK runs itself.
+          writer.write(data.type === 'finish-step' ? { type: data.type } : data)
         }
         // `reset-step` erases the model's latest reply, including its tool calls. A repeated tool
         // must not cause that: its new output replaces the old one.

@@ -7,8 +7,11 @@ import { getCookie, setCookie } from 'hono/cookie'
 import { csrf } from 'hono/csrf'
 import { InvalidInputError, PayloadTooLargeError } from 'millrace'
 import type { Mill } from 'millrace'
+import { z } from 'zod'
 import { answer, readAnswer } from './answer.ts'
 import type { Message } from './answer.ts'
+
+const Body = z.object({ id: z.string(), messages: z.unknown() })
 
 export function createApp(mill: Mill, shutdown: AbortSignal): Hono {
   async function latestJob(c: Context) {
@@ -27,9 +30,9 @@ export function createApp(mill: Mill, shutdown: AbortSignal): Hono {
   app.use(csrf())
 
   app.post('/api/chat', async (c) => {
-    const body = await c.req.json().catch(() => null)
+    const body = Body.safeParse(await c.req.json().catch(() => null)).data
     const parsed = await safeValidateUIMessages<Message>({ messages: body?.messages })
-    if (!parsed.success) return c.text('Send { id, messages }, as useChat does.', 400)
+    if (!body || !parsed.success) return c.text('Send { id, messages }, as useChat does.', 400)
     const input = { chat: chatOf(c, body.id), messages: parsed.data }
     try {
       const { id, outcome } = await mill.enqueue(answer, input)

@@ -1,5 +1,5 @@
 import { defineHandlers, open } from 'millrace'
-import { welcome } from './lib/jobs'
+import { welcome } from './lib/jobs.ts'
 
 await using mill = await open({ env: 'DATABASE_URL' })
 

@@ -18,19 +18,17 @@ test('the application of Getting started compiles with its tsconfig.json, and it
   const node = (script: string, ...args: readonly string[]) =>
     spawnSync(process.execPath, [join(root, script), ...args], { ...options, encoding: 'utf8' })
 
-  // Emitting with the page's settings checks the types, and yields files that Node 20 can run.
-  const emit = ['--noEmit', 'false', '--rewriteRelativeImportExtensions']
-  expect(node('node_modules/typescript/bin/tsc', ...emit).stdout).toBe('')
+  expect(node('node_modules/typescript/bin/tsc').stdout).toBe('')
   expect(node('dist/cli/main.js', 'migrate', 'up').status).toBe(0)
 
-  const worker = spawn(process.execPath, ['worker.js'], options)
+  const worker = spawn(process.execPath, ['worker.ts'], options)
   const closed = once(worker, 'close')
   onTestFinished(() => void worker.kill('SIGKILL'))
   let output = ''
   for (const stream of [worker.stdout, worker.stderr])
     stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
 
-  expect(spawnSync(process.execPath, ['signup.js'], options).status).toBe(0)
+  expect(spawnSync(process.execPath, ['signup.ts'], options).status).toBe(0)
   await until(() => output.endsWith('\n'))
   worker.kill('SIGTERM')
 

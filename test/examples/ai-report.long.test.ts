@@ -17,7 +17,7 @@ test.skipIf(hasNoBrowser)(
     await project.install()
     project.edit('model.ts', (text) => text.replace('pause(TOKEN_MS,', STALLING_PAUSE))
     // Optimising the embedded database takes longer than these processes live.
-    project.edit('package.json', (text) => text.replace('node --', 'node --liftoff-only --'))
+    project.edit('package.json', (text) => text.replace('node main', 'node --liftoff-only main'))
     const first = project.start('start', '')
     await using browser = await startChromium()
     const baseURL = await first.address()

@@ -26,7 +26,7 @@ describe.skipIf(hasNoBrowser)('the chat', () => {
     project = createProject('chat', { isLocked: true })
     await project.install()
     // Optimising the embedded database takes longer than these processes live.
-    project.edit('package.json', (text) => text.replace('node --', 'node --liftoff-only --'))
+    project.edit('package.json', (text) => text.replace('node main', 'node --liftoff-only main'))
     browser = await startChromium()
   })
 

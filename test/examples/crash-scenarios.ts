@@ -109,6 +109,6 @@ function fakeStreamText() {
         yield { type: abortSignal.aborted ? 'abort' : 'error', error }
       }
     }
-    return { fullStream: stream(), response: Promise.resolve({ messages: [message] }) }
+    return { stream: stream(), responseMessages: Promise.resolve([message]) }
   }
 }

@@ -94,7 +94,7 @@ const SCENARIOS: readonly OutageScenario[] = [
       const { fetch } = provider.http()
       const published: string[] = []
       let rejections = 0
-      async function* fullStream(topic: string) {
+      async function* stream(topic: string) {
         if (topic === 'too long') rejections += 1
         const response =
           topic === 'too long' ? new Response(null, { status: 400 }) : await fetch(topic)
@@ -104,8 +104,8 @@ const SCENARIOS: readonly OutageScenario[] = [
         model: null,
         APICallError,
         streamText: ({ messages: [{ content }] }: { messages: [{ content: string }] }) => ({
-          fullStream: fullStream(content),
-          response: { messages: [{ role: 'assistant', content }] },
+          stream: stream(content),
+          responseMessages: [{ role: 'assistant', content }],
         }),
         writeFile: (_path: string, text: string) => void published.push(text),
       })

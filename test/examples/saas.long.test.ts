@@ -93,7 +93,7 @@ test('the pool survives more failed begins than it has connections', async () =>
     await db.transaction(async () => console.log('works'))
     await Promise.all([db.$client.end(), mill.close()])`
   const env = { ...process.env, DATABASE_URL: url, APP_ENV: 'test' }
-  const args = ['--import=tsx', '--input-type=module', '--eval', program]
+  const args = ['--input-type=module', '--eval', program]
   const options = { cwd: project.folder, env, timeout: 60_000 }
   expect((await promisify(execFile)(process.execPath, args, options)).stdout).toBe('works\n')
 })
@@ -190,7 +190,7 @@ test.skipIf(pgBouncerVersion() === undefined)(
     await schedules.release()
 
     // Reminders that already sleep keep their deadline, so only the last user gets any.
-    editForTest('dist/handlers.js', "'3d'", "'10ms'")
+    editForTest('src/handlers.ts', "'3d'", "'10ms'")
     release = await deploy()
     const late = await createUser(release.site, 'late')
     await untilAccount(release.site, killed.user, { ...IMPORTED, plan: 'pro' })
@@ -270,7 +270,6 @@ async function createProduction() {
   const mail = await startMailProvider()
   vi.stubEnv('APP_ENV', 'production').stubEnv('DIRECT_URL', url).stubEnv('MAIL_URL', mail.url)
   for (const name of ['COOKIE_SECRET', 'WEBHOOK_SECRET', 'ADMIN_PASSWORD']) vi.stubEnv(name, SECRET)
-  await project.run('build')
   await project.run('migrate')
   const mill = await open(url)
   onTestFinished(() => mill.close())

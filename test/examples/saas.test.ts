@@ -59,6 +59,8 @@ test('an upload is decoded strictly with its charset, by default UTF-8', () => {
   expect(decode(Buffer.from('Zoë O’Neil'))).toBe('Zoë O’Neil')
   expect(decode(windows, 'text/csv; charset=windows-1252')).toBe('Zoë O’Neil')
   expect(decode(windows, 'text/csv')).toBeUndefined()
+  // Node's own TextDecoder reads this as a control character and an A.
+  expect(decode(Buffer.from([0x81, 0x41]), 'text/csv; charset=euc-kr')).toBe('갂')
 })
 
 test.each(['First Name,Surname', 'Forename,Last Name', 'Given Name,Family Name', 'Name,Surname'])(
@@ -72,10 +74,10 @@ test.each(['First Name,Surname', 'Forename,Last Name', 'Given Name,Family Name',
   },
 )
 
-test('production runs compiled code, with the commands of the README', () => {
+test('production runs the sources, with the commands of the README', () => {
   const { scripts } = JSON.parse(readFileSync('examples/saas/package.json', 'utf8'))
   for (const name of ['web', 'worker']) {
-    expect(scripts[name]).toBe(`node dist/${name}.js`)
+    expect(scripts[name]).toBe(`node src/${name}.ts`)
     expect(readFileSync('examples/saas/README.md', 'utf8')).toContain(scripts[name])
   }
 })

@@ -59,7 +59,7 @@ app.get('/account', async (c) => {
 
 app.post('/imports', async (c) => {
   const user = await currentUser(c)
-  const csv = decode(new Uint8Array(await c.req.arrayBuffer()), c.req.header('content-type'))
+  const csv = decode(await c.req.bytes(), c.req.header('content-type'))
   if (csv === undefined) {
     return c.text(
       'The file cannot be read as text. Save it as CSV in UTF-8 (in Excel, "CSV UTF-8").',

@@ -1,5 +1,5 @@
 import { MIMEType } from 'node:util'
-// Node 20's own TextDecoder misreads Windows-1252.
+// Node's own TextDecoder garbles some EUC-KR and Big5 characters, without an error.
 import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding.js'
 import { CsvError, parse } from 'csv-parse/sync'
 import { GiveUp } from 'millrace'
