@@ -27,6 +27,9 @@ updates:
       # The types are those of the oldest supported Node.
       - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']
+      # The matrix has version 19, whose package lacks builds for macOS and Windows.
+      - dependency-name: embedded-postgres
+        versions: ['19.x']
       # Ignore only a major version that is tested under another name, so that the next one is proposed.
       - dependency-name: prisma # @prisma/orm-postgres
         versions: ['8.x']
