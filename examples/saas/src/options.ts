@@ -10,13 +10,10 @@ export const workerOptions = {
   grace: '25s', // below the time after which your platform kills the process
 } as const
 
-const recovery = {
-  lease: '15s', // how long the jobs of a killed worker wait
-  retry: { failures: 25, backoff: { type: 'exponential', base: '2s', cap: '1h' } }, // about 11 hours
-} as const
+const lease = '15s' // how long the jobs of a killed worker wait
 
 // The timeout is below the grace period.
-export const jobOptions = { ...recovery, timeout: '20s' } as const
+export const jobOptions = { lease, timeout: '20s' } as const
 
 // A workflow can stop between steps, so each step gets the timeout. `timeout` would limit their sum.
-export const workflowOptions = { ...recovery, steps: { timeout: '20s' } } as const
+export const workflowOptions = { lease, steps: { timeout: '20s' } } as const
