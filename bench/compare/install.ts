@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 
 const FOLDER = fileURLToPath(new URL('../peers', import.meta.url))
 
-/** Installs the peers from their own lock file. They require a newer Node than 20, but also run on that. */
+/** Installs the peers from their own lock file. */
 export function installPeers(): void {
   // `npm ci` would delete the packages under another run. `npm ls` fails if one is missing or has another version.
   const shell = process.platform === 'win32'
