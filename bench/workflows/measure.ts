@@ -25,7 +25,6 @@ export interface Sample extends Turn {
 export interface Bench {
   readonly server: TestServer
   readonly options: WorkflowOptions
-  readonly execPath: string
 }
 
 // A contender that loses work would otherwise be waited for without end.
@@ -35,7 +34,7 @@ const at = (path: string): string => new URL(path, import.meta.url).href
 
 /** Rejects if the contender has not done and recorded all of the work. */
 export async function measure(
-  { server, options, execPath }: Bench,
+  { server, options }: Bench,
   { part, system }: Turn,
 ): Promise<Sample> {
   const store = await (system === 'bullmq' ? createRedisStore() : createPostgresStore(server))
@@ -59,7 +58,6 @@ export async function measure(
       {
         what: `${system}, ${part}`,
         values,
-        execPath,
         env: CONTENDER_ENV,
         signal,
         stdio: ['ignore', 2, 'pipe', 'ipc'],

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { install } from '../compare/install.ts'
@@ -16,8 +16,6 @@ export const CONTENDER_ENV: NodeJS.ProcessEnv = {
 }
 
 export interface Setup {
-  /** The Node that all contenders run on. */
-  readonly execPath: string
   /** Why a system cannot run on this machine. */
   readonly obstacles: ReadonlyMap<System, string>
 }
@@ -25,18 +23,15 @@ export interface Setup {
 /** Installs and builds what these systems need. */
 export function setUp(systems: ReadonlySet<System>, { absurdSql }: WorkflowOptions): Setup {
   if ([...systems].some((system) => system !== 'millrace')) installOnce()
-  // Dependencies of Vercel Workflow require Node 22. This package is for Linux on x64 only.
-  const newer = inPeers('node_modules/node-24/bin/node')
-  const execPath = existsSync(newer) ? newer : process.execPath
   const obstacles = new Map<System, string>()
   if (absurdSql === null) obstacles.set('absurd', 'its package has no schema, pass --absurd-sql')
   if (spawnSync('redis-server', ['--version']).status !== 0) {
     obstacles.set('bullmq', 'redis-server is not installed')
   }
-  if (systems.has('vercel') && !buildVercelApp(execPath)) {
+  if (systems.has('vercel') && !buildVercelApp()) {
     obstacles.set('vercel', 'its build failed, see above')
   }
-  return { execPath, obstacles }
+  return { obstacles }
 }
 
 function installOnce(): void {
@@ -48,14 +43,10 @@ function installOnce(): void {
   writeFileSync(installed, lock)
 }
 
-function buildVercelApp(execPath: string): boolean {
-  const { status } = spawnSync(execPath, [inPeers('vercel-build.mjs')], {
+function buildVercelApp(): boolean {
+  const { status } = spawnSync(process.execPath, [inPeers('vercel-build.mjs')], {
     env: CONTENDER_ENV,
     stdio: ['ignore', 'ignore', 'inherit'],
   })
   return status === 0
-}
-
-export function nodeVersion({ execPath }: Setup): string {
-  return execFileSync(execPath, ['--version'], { encoding: 'utf8' }).trim()
 }

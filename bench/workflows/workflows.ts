@@ -10,7 +10,7 @@ import type { WorkflowOptions } from './options.ts'
 import type { System } from './parts.ts'
 import peers from './peers/package.json' with { type: 'json' }
 import { planOf } from './plan.ts'
-import { nodeVersion, setUp } from './setup.ts'
+import { setUp } from './setup.ts'
 import type { Setup } from './setup.ts'
 
 // The extension records nothing until a task switches query ids on for its databases.
@@ -20,7 +20,7 @@ const STATEMENT_TIMES = { shared_preload_libraries: 'pg_stat_statements', comput
 export async function benchWorkflows(options: WorkflowOptions): Promise<void> {
   const setup = setUp(new Set(planOf(options).map(({ system }) => system)), options)
   await using server = await startMeasuredServer(STATEMENT_TIMES)
-  const environment = { ...(await environmentOf(server)), node: nodeVersion(setup) }
+  const environment = await environmentOf(server)
   const results = await takeTurns({ server, options, ...setup })
   const text = options.json
     ? JSON.stringify({ environment, options, ...results })
