@@ -11,11 +11,10 @@ import { startScramServer } from '../../support/scram-server.ts'
 import { runSql } from '../../support/sql.ts'
 
 // test/libraries is an application with the real libraries. They are too large for the project's own
-// `npm ci`, and some need Node 24. So this test installs them beside the packed Millrace.
+// `npm ci`, so this test installs them beside the packed Millrace.
 const source = fileURLToPath(new URL('../../libraries', import.meta.url))
 const app = application('flat', ['@types/node'])
 const folder = join(app.folder, 'libraries')
-const node24 = join(folder, 'node_modules', 'node-24', 'bin', 'node')
 const bun = join(folder, 'node_modules', '@oven', 'bun-linux-x64', 'bin', 'bun')
 
 /** Resolves with the output, or rejects with it. */
@@ -97,9 +96,7 @@ function runCase(file: string, env: NodeJS.ProcessEnv, { skip }: TestContext): P
     skip(!existsSync(bun), 'Bun is installed on Linux x64 only')
     return run(bun, [path], env)
   }
-  const hasNode24 = existsSync(node24)
-  skip(!hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
-  return run(hasNode24 ? node24 : process.execPath, ['--liftoff-only', path], env)
+  return run(process.execPath, ['--liftoff-only', path], env)
 }
 
 describe('prisma migrate reset', () => {

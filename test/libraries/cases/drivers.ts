@@ -2,7 +2,7 @@ import { PGlite } from '@electric-sql/pglite'
 import { Pool } from 'pg'
 import postgres from 'postgres'
 import type { PoolClient } from 'pg'
-import postgres4 from 'postgres-4'
+import postgres3 from 'postgres-3'
 import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
@@ -46,20 +46,20 @@ await checkLibrary('raw query', own, {
   close: () => hidden.end(),
 })
 
-const sql = postgres(url, { transform: postgres.camel })
-await checkLibrary('postgres.js 3', sql, {
+const sql3 = postgres3(url, { transform: postgres3.camel })
+await checkLibrary('postgres.js 3', sql3, {
   roundTrips: 6,
   remembersErrors: true,
-  transact: (work) => sql.begin(work),
+  transact: (work) => sql3.begin(work),
   nest: (tx, work) => tx.savepoint(work),
   insert: (tx, id) => tx`insert into orders values (${id})`,
   inside: (mill, tx) => mill.in(tx),
   // @ts-expect-error not a transaction
-  whole: (mill) => mill.in(sql),
-  close: () => sql.end(),
+  whole: (mill) => mill.in(sql3),
+  close: () => sql3.end(),
 })
 
-const sql4 = postgres4(url)
+const sql4 = postgres(url)
 await checkLibrary('postgres.js 4', sql4, {
   remembersErrors: true,
   transact: (work) => sql4.begin(work),

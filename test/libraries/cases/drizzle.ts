@@ -4,6 +4,7 @@ import { integer, pgTable } from 'drizzle-orm/pg-core'
 import { drizzle as onPglite } from 'drizzle-orm/pglite'
 import { drizzle as onPostgresJs } from 'drizzle-orm/postgres-js'
 import { drizzle as drizzle1 } from 'drizzle-orm-1/node-postgres'
+import postgres3 from 'postgres-3'
 import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
@@ -32,8 +33,7 @@ await checkLibrary('Drizzle 1 on pg', one, {
 })
 
 const js = onPostgresJs(url)
-await checkLibrary('Drizzle on postgres.js', js, {
-  roundTrips: 6,
+await checkLibrary('Drizzle on postgres.js 4', js, {
   remembersErrors: true,
   transact: (work) => js.transaction(work),
   nest: (tx, work) => tx.transaction(work),
@@ -42,6 +42,20 @@ await checkLibrary('Drizzle on postgres.js', js, {
   // @ts-expect-error not a transaction
   whole: (mill) => mill.in(js),
   close: () => js.$client.end(),
+})
+
+// @ts-expect-error Drizzle has the types of the package named postgres, which is version 4 here
+const js3 = onPostgresJs({ client: postgres3(url) })
+await checkLibrary('Drizzle on postgres.js 3', js3, {
+  roundTrips: 6,
+  remembersErrors: true,
+  transact: (work) => js3.transaction(work),
+  nest: (tx, work) => tx.transaction(work),
+  insert: (tx, id) => tx.insert(orders).values({ id }),
+  inside: (mill, tx) => mill.in(tx),
+  // @ts-expect-error not a transaction
+  whole: (mill) => mill.in(js3),
+  close: () => js3.$client.end(),
 })
 
 const embedded = new PGlite()
