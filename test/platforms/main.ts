@@ -1,4 +1,4 @@
-// Checks the built package on one platform: `node scripts/run.mjs test/platforms/main.ts deno`.
+// Checks the built package on one platform: `node test/platforms/main.ts deno`.
 // `npm run matrix -- --platforms` installs the runtimes, and runs this for each.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'

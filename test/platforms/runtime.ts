@@ -44,7 +44,7 @@ export function checkProgram(
     external: ['millrace'],
     format: 'esm',
     platform: 'node',
-    target: 'es2022',
+    target: 'esnext',
   })
   const output = execute(folder, [...runtime, 'program.mjs', url, directory])
   process.stdout.write(output)

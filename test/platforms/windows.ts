@@ -12,7 +12,7 @@ const NODE = join(NODE_FOLDER, 'node.exe')
 /** Runs Node for Windows under Wine. */
 export function checkWindows(fixture: Fixture): void {
   const { folder } = fixture
-  const source = ['-c', 'conda-forge', '--platform', 'win-64', 'nodejs=22']
+  const source = ['-c', 'conda-forge', '--platform', 'win-64', 'nodejs=26']
   if (!existsSync(NODE))
     execute(folder, ['micromamba', 'create', '-y', '-p', NODE_FOLDER, ...source])
   const prefix = mkdtempSync(join(tmpdir(), 'millrace-wine-'))

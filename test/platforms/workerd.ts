@@ -41,9 +41,11 @@ export async function checkWorkerd({ url, folder }: Fixture): Promise<void> {
     },
     bundle: true,
     conditions: ['workerd'],
+    // As Wrangler does. The runtime has these modules.
+    external: ['cloudflare:*'],
     format: 'esm',
     platform: 'node',
-    target: 'es2022',
+    target: 'esnext',
   })
   writeFileSync(join(folder, 'caller.mjs'), CALLER)
   writeFileSync(join(folder, 'config.capnp'), config(url))
