@@ -33,10 +33,7 @@ const LIMIT_MS = 300_000
 const at = (path: string): string => new URL(path, import.meta.url).href
 
 /** Rejects if the contender has not done and recorded all of the work. */
-export async function measure(
-  { server, options }: Bench,
-  { part, system }: Turn,
-): Promise<Sample> {
+export async function measure({ server, options }: Bench, { part, system }: Turn): Promise<Sample> {
   const store = await (system === 'bullmq' ? createRedisStore() : createPostgresStore(server))
   const second = part === 'sleepers' ? await createPostgresStore(server) : null
   try {

@@ -52,8 +52,7 @@ test('the setup files and the test of the guide compile', async () => {
 
 test.for(['msw', 'msw-2'])(
   'with %s, the test of the guide passes, and finds a lost and a repeated mail',
-  async (msw, { skip }) => {
-    skip(!project.hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
+  async (msw) => {
     project.write('invoice.test.ts', TEST.replaceAll("'msw", `'${msw}`))
 
     const output = await testApp(APP)

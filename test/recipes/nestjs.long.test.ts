@@ -43,8 +43,7 @@ describe.skipIf(isShortRun)('Nest 12', () => {
 
   test.for(['esm', 'cjs'] as const)(
     'the test of the guide passes in a new %s project',
-    async (type, { skip }) => {
-      skip(!project.hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
+    async (type) => {
       const flags = `--type ${type} --no-observe --skip-skills`
       expect(await testNewProject(project, type, flags)).toMatch(BOTH_PASSED)
     },

@@ -1,13 +1,11 @@
 import { execFile } from 'node:child_process'
-import { cpSync, existsSync } from 'node:fs'
+import { cpSync } from 'node:fs'
 import { basename, delimiter, join } from 'node:path'
 import { application } from '../support/application.ts'
 
 /** A copy of a folder of test/recipes, with the packages of its lock file and the packed Millrace. */
 export interface Project extends Disposable {
   readonly folder: string
-  /** True if the lock file has a Node 24 for this platform. Commands then use it. */
-  readonly hasNode24: boolean
   write(name: string, text: string): void
   /** Runs a shell command in the folder. Resolves with its output, or rejects with it. */
   run(command: string, env?: NodeJS.ProcessEnv): Promise<string>
@@ -16,8 +14,7 @@ export interface Project extends Disposable {
 export async function installProject(name: string): Promise<Project> {
   const app = application('flat', ['@types/node', '@opentelemetry/api'])
   const folder = join(app.folder, name)
-  const node24 = join(folder, 'node_modules', 'node-24', 'bin')
-  const PATH = [node24, join(folder, 'node_modules', '.bin'), process.env['PATH']].join(delimiter)
+  const PATH = [join(folder, 'node_modules', '.bin'), process.env['PATH']].join(delimiter)
   const run: Project['run'] = (command, env) =>
     new Promise((resolve, reject) => {
       const all = { ...process.env, PATH, NO_COLOR: '1', NODE_ENV: undefined, ...env }
@@ -38,7 +35,6 @@ export async function installProject(name: string): Promise<Project> {
   cpSync(app.millrace, join(folder, 'node_modules', 'millrace'), { recursive: true })
   return {
     folder,
-    hasNode24: existsSync(node24),
     write: (file, text) => void app.write(join(name, file), text),
     run,
     [Symbol.dispose]: () => app[Symbol.dispose](),
