@@ -201,12 +201,13 @@ test.each([true, false])(
     const boss = await startBoss(fixture, {
       schedule,
       cronMonitorIntervalSeconds: 1,
-      cronWorkerIntervalSeconds: 1,
     })
     const at = new Date(Date.now() - 1_000)
     const cron = `${at.getUTCSeconds()} ${at.getUTCMinutes()} * * * *`
     await boss.schedule('mail', cron, { n: 1 }, { key: 'hourly' })
-    await fixture.sql(`update pgboss.schedule set created_on = now() - interval '1 minute'`)
+    await fixture.sql(
+      `update pgboss.schedule set created_on = now() - interval '1 minute', sent_on = now() - interval '1 minute'`,
+    )
     if (schedule)
       await until(
         async () => (await fixture.sql(`select from pgboss.job where name = 'mail'`)).length,
