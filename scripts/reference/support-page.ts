@@ -18,6 +18,7 @@ export function supportPage(): string {
   const rows = [
     ['PostgreSQL', servers.join(', ')],
     ['PGlite, the embedded PostgreSQL', versionsOf('@electric-sql/pglite')],
+    ["The application's own PGlite", versionIn(libraries.dependencies, '@electric-sql/pglite')],
     ['Node', own.engines?.['node']],
     ['node-postgres', versionsOf('pg')],
     [

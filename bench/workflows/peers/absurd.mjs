@@ -10,7 +10,7 @@ const POLL_SECONDS = 0.005
 /** @type {import('../tasks/index.mjs').Open} */
 export async function open({ url, options }) {
   const pool = new Pool({ connectionString: url, max: CONNECTIONS })
-  await pool.query(await readFile(options.absurdSql, 'utf8'))
+  await pool.query({ text: await readFile(String(options.absurdSql), 'utf8') })
   const absurd = new Absurd({ db: pool, queueName: 'bench' })
   await absurd.createQueue()
   return {

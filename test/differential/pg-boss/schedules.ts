@@ -15,10 +15,7 @@ async function bossAfterOutage(
   options: object,
   ms: number,
 ): Promise<number> {
-  const { boss, clock } = await frozen(
-    {},
-    { schedule: true, cronMonitorIntervalSeconds: 1, cronWorkerIntervalSeconds: 1 },
-  )
+  const { boss, clock } = await frozen({}, { schedule: true, cronMonitorIntervalSeconds: 1 })
   await boss.schedule('job', '15 * * * *', { name: 'a' }, options)
   await clock.tick(5_000)
   await clock.setTime(+MONDAY + ms)
