@@ -62,29 +62,6 @@ describe('enqueue-outside-transaction', () => {
   )
 })
 
-describe('retry-of-older-workflow', () => {
-  test.each([
-    ['a dry run', true],
-    ['its id', false],
-    ['no newer job', false],
-    ['no recorded step', false],
-  ])('with %s, a retry warns: %s', async (variant, warns) => {
-    const { mistakes, logger } = recordMistakes()
-    await using mill = await testMill({ database: await poolOfFile(), logger })
-    const index = defineJob('index', { dedup: { key: 'a', scope: 'pending' } })
-    const handlers = defineHandlers().handle(index, async (_, run) => {
-      if (variant !== 'no recorded step') await run.step('embed', () => null)
-      throw new GiveUp('rejected')
-    })
-    const { id } = await mill.enqueue(index)
-    await mill.drain(handlers)
-    if (variant !== 'no newer job') await mill.enqueue(index)
-    const dryRun = variant === 'a dry run'
-    await mill.jobs.retry(variant === 'its id' ? id : { state: 'dead' }, { dryRun })
-    expect(mistakes).toMatchObject(warns ? [{ code: 'retry-of-older-workflow', id }] : [])
-  })
-})
-
 describe('progress-erased', () => {
   const code = 'progress-erased'
   describe.each(['duplicate', 'rerun'])('a %s', (origin) => {

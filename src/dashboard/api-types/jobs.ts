@@ -325,7 +325,12 @@ export interface ChangeResponse {
   /** For a retry: jobs that are skipped, up to 100. */
   readonly blocked?: readonly {
     readonly id: string
-    readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete' | 'keeps-carry'
+    readonly reason:
+      | 'hook-unfinished'
+      | 'hook-has-run'
+      | 'hook-obsolete'
+      | 'keeps-carry'
+      | 'older-input'
     /** For a child job: the workflow to which the reason applies. */
     readonly workflow?: string
     /** No hook is involved: that workflow has caught the failure. */

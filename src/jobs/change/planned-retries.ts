@@ -6,7 +6,7 @@ import { CHUNK_SIZE, idsText } from './bulk-chunks.ts'
 import { retryJobs, retriableJobs } from './retry-statements.ts'
 import type { Caller, EndedAncestor, EndedRow, RetryParams } from './retry-statements.ts'
 
-/** A job that `retry` has skipped because its failure may have been compensated, or the retry may repeat or skip a step. */
+/** A job that `retry` has skipped because its failure may have been compensated, or the retry may repeat or skip work. */
 export interface BlockedJob {
   readonly id: string
   /**
@@ -19,8 +19,10 @@ export interface BlockedJob {
    *   workflow that had a hook. Requires `force`.
    * - `keeps-carry`: `from` would repeat steps, but the job keeps its stored carry, with which its
    *   handler may skip them. Requires `force`.
+   * - `older-input`: it is a workflow or the child of one, and a newer job has the workflow's dedup key. It
+   *   could overwrite that job's work. Requires `force`, or a retry by id.
    */
-  readonly reason: NonNullable<HookState> | 'hook-obsolete' | 'keeps-carry'
+  readonly reason: NonNullable<HookState> | 'hook-obsolete' | 'keeps-carry' | 'older-input'
   /**
    * Set if it is a child job, and the reason applies to a workflow that called it, directly or
    * through other children. This is the id of that workflow.
@@ -54,6 +56,8 @@ interface PlanOptions {
   readonly force?: boolean
   /** A filter has selected the jobs. */
   readonly isFiltered?: boolean
+  /** Workflows whose key has a newer input are skipped, with their descendants. */
+  readonly skipsOlder?: boolean
 }
 
 export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
@@ -64,7 +68,7 @@ export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
 export async function planJobs(
   runner: Runner,
   which: { readonly ids: string; readonly states: string },
-  { from, force = false, isFiltered = false }: PlanOptions = {},
+  { from, force = false, isFiltered = false, skipsOlder = false }: PlanOptions = {},
 ): Promise<readonly PlannedJob[]> {
   const rows = await runner.run(retriableJobs, which)
   const jobs = rows.map((row): PlannedJob => {
@@ -79,7 +83,8 @@ export async function planJobs(
     const maySkipSteps = row.has_carry && !force && plan !== null && plan.repeat.length > 0
     const reason =
       blockReasonOf(states, row.is_obsolete, force) ?? (maySkipSteps ? 'keeps-carry' : null)
-    return { row, steps, plan, blockedBy: reason === null ? null : { reason } }
+    const older = skipsOlder ? blockOfOlderInput(row) : null
+    return { row, steps, plan, blockedBy: reason === null ? older : { reason } }
   })
   const allowed = jobs.filter((job) => isRetriable(job) && !blockOfAncestors(job.row, force))
   const checked = isFiltered && !force ? await withHazardsChecked(runner, allowed) : allowed
@@ -192,6 +197,14 @@ function blockOfAncestors(
     if (reason !== null) return { reason, workflow: id }
   }
   return null
+}
+
+function blockOfOlderInput({ is_older_workflow, ancestors }: EndedRow): PlannedJob['blockedBy'] {
+  if (is_older_workflow) return { reason: 'older-input' }
+  const older = documentOf<readonly EndedAncestor[]>(ancestors ?? '[]').find(
+    (each) => each.is_older_workflow,
+  )
+  return older === undefined ? null : { reason: 'older-input', workflow: older.id }
 }
 
 function blockReasonOf(

@@ -34,8 +34,8 @@ export interface RetryOptions extends StepOptions {
    * Also retries a workflow whose `whenDead` or `whenCancelled` job has run, or a child of such a
    * workflow. Steps that the hook has undone stay recorded, so repeat them with `from`. After a
    * completed hook, failed steps then get new idempotency keys too. With a filter, it also retries
-   * failures that a workflow has caught, and failed `atMostOnce` steps. With `from`, it also
-   * retries a job with a stored carry, which it keeps. Default: `false`.
+   * failures that a workflow has caught, failed `atMostOnce` steps, and workflows whose key has a newer
+   * input. With `from`, it also retries a job with a stored carry, which it keeps. Default: `false`.
    */
   force?: boolean | undefined
 }
@@ -58,7 +58,7 @@ export interface RetryResult extends ChangedStep {
    * undone. Check that none of them is a compensation, such as a refund.
    */
   readonly afterFailure?: readonly KindStep[]
-  /** Jobs whose retry is blocked by a hook, a workflow that has caught their failure, a failed `atMostOnce` step or a carry. */
+  /** Jobs whose retry is blocked by a hook, a workflow that has caught their failure, a failed `atMostOnce` step, a carry or a newer input. */
   readonly blocked?: readonly BlockedJob[]
   /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
@@ -86,9 +86,9 @@ export function retry(
   const discardSignals = checkBoolean('discardSignals', options.discardSignals)
   const decision = readDecision(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
-  const planOptions = { from, force, isFiltered: !isIds(which) }
   const isById = isIds(which) || which?.id !== undefined
-  const summary = createSummary(from, isById, context)
+  const planOptions = { from, force, isFiltered: !isIds(which), skipsOlder: !isById && !force }
+  const summary = createSummary(from)
   const kinds = new Set<string>()
   const change: Change = {
     states: ['dead', 'cancelled'],
@@ -143,14 +143,14 @@ interface Summary {
   resultOf(changed: ChangedStep, isComplete: boolean): RetryResult
 }
 
-function createSummary(from: string | undefined, isById: boolean, { warn }: BulkContext): Summary {
+function createSummary(from: string | undefined): Summary {
   const repeated = new Map<string, KindStep>()
   const afterFailure = new Map<string, KindStep>()
   const otherNames = new Set<string>()
   const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ row: { job_id: id, kind, is_older_workflow }, steps, plan, blockedBy }) {
+    add({ row: { job_id: id, kind }, steps, plan, blockedBy }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
@@ -164,10 +164,6 @@ function createSummary(from: string | undefined, isById: boolean, { warn }: Bulk
       }
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
-      if (is_older_workflow && !isById) {
-        const detail = `a bulk retry includes a workflow of kind "${kind}" whose key has a newer job, so it may overwrite or repeat that job's work.`
-        warn(detail, { code: 'retry-of-older-workflow', kind, id })
-      }
     },
     resultOf(changed, isComplete) {
       if (isComplete && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])

@@ -28,7 +28,10 @@ export function addRetryCommand(group: Command): void {
       'workflows: also repeat this step and all later ones, even completed ones',
     )
     .option('--discard-signals', 'delete the signals that repeated waits had read')
-    .option('--force', 'also retry despite a hook, caught failure, atMostOnce step or carry')
+    .option(
+      '--force',
+      'also retry despite a hook, caught failure, atMostOnce step, carry or newer input',
+    )
     .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
       runChange(command, ids, { flags, ...retryAfterPreview(flags) }),
@@ -73,6 +76,8 @@ const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
     'Skipped, because they are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated. To run them anyway, add --force:',
   'keeps-carry':
     'Skipped, because they keep their carry, with which their handler may skip the steps to repeat. Enqueue new jobs, or add --force:',
+  'older-input':
+    'Skipped, because their dedup keys have newer jobs, whose work they could overwrite. To run them anyway, pass their ids, or add --force:',
 }
 
 const BLOCKED_BY_PARENT =

@@ -46,6 +46,8 @@ const BLOCKED = {
     'These jobs are skipped. They are hooks of jobs that were retried, or children of deleted workflows that a hook has compensated',
   'keeps-carry':
     'These jobs are skipped, because they keep their carry, with which their handler may skip the steps to repeat',
+  'older-input':
+    'These jobs are skipped, because their dedup keys have newer jobs, whose work they could overwrite',
   caught:
     'These jobs are skipped, because a workflow has continued after a failure, and may have compensated for it',
   'in-doubt':

@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest'
+import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
+import { testMill } from 'millrace/testing'
+import { poolOfFile } from '../support/file-database.ts'
+
+type Revision = [document: string, revision: number]
+
+const input = typed<Revision>()
+const store = defineJob('store', { input })
+
+/** The first revisions of `a` and `b` are dead, and the second revision of `a` has been stored since. */
+async function afterOutage(form: 'step' | 'child' | 'merge function') {
+  const mill = await testMill({ database: await poolOfFile() })
+  const index = defineJob('index', {
+    input,
+    dedup: { key: ([document]) => document, scope: 'live' },
+    merge: form === 'merge function' ? () => 'independent' : undefined,
+  })
+  const writes: string[] = []
+  let isDown = true
+  function write(revision: Revision): void {
+    if (isDown) throw new GiveUp('down')
+    writes.push(revision.join(''))
+  }
+  const handlers = defineHandlers()
+    .handle(store, write)
+    .handle(index, async (revision, run) => {
+      await run.step('embed', () => null)
+      await (form === 'child'
+        ? run.call(store, revision)
+        : run.step('store', () => write(revision)))
+    })
+  const { id } = await mill.enqueue(index, ['a', 1])
+  await mill.enqueue(index, ['b', 1])
+  await mill.drain(handlers)
+  isDown = false
+  await mill.enqueue(index, ['a', 2])
+  await mill.drain(handlers)
+  return Object.assign(mill, {
+    id,
+    written: () => mill.drain(handlers).then(() => writes.toSorted()),
+  })
+}
+
+test.each(['step', 'child'] as const)(
+  'a retry by filter does not let a %s overwrite a newer input of its key',
+  async (form) => {
+    await using mill = await afterOutage(form)
+    const reason = 'older-input'
+    const children = form === 'child' ? [{ id: expect.any(String), reason, workflow: mill.id }] : []
+    for (const dryRun of [true, false]) {
+      const { blocked = [] } = await mill.jobs.retry({ state: 'dead' }, { dryRun })
+      expect(new Set(blocked)).toEqual(new Set([{ id: mill.id, reason }, ...children]))
+    }
+    expect(await mill.written()).toEqual(['a2', 'b1'])
+  },
+)
+
+test.each(['its id', 'force', 'a merge function'])(
+  'with %s, a retry repeats an older input',
+  async (cause) => {
+    await using mill = await afterOutage(cause === 'a merge function' ? 'merge function' : 'child')
+    const which = cause === 'its id' ? mill.id : ({ state: 'dead' } as const)
+    await mill.jobs.retry(which, { force: cause === 'force' })
+    expect(await mill.written()).toContain('a1')
+  },
+)
