@@ -2,6 +2,7 @@
 export type RefusalCode =
   | 'ambiguous-cron'
   | 'ambiguous-timezone'
+  | 'checkpoint-in-emitting-step'
   | 'enqueue-outside-transaction'
   | 'expires-before-due'
   | 'follow-up-before-wait'

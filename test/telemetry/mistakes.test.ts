@@ -28,13 +28,13 @@ test('a worker logs each mistake once per kind, and an error after the transacti
   let now = 0
   const warn = createWarnOnce({ origin, clock: { elapsed: () => (now += 86_400_000) } }, 'ada')
   for (const id of [1, 2]) {
-    warn('slow chunks.', { code: 'large-carry', kind: 'ship', id })
-    warn('slow chunks.', { code: 'large-carry', kind: 'bill', id })
-    warn('slow follow-ups.', { code: 'large-carry', kind: 'bill', id })
+    warn('many chunks.', { code: 'output-too-large', kind: 'ship', id })
+    warn('many chunks.', { code: 'output-too-large', kind: 'bill', id })
+    warn('large chunks.', { code: 'output-too-large', kind: 'bill', id })
     warn('it threw.', { code: 'error-after-transaction', kind: 'ship', id })
   }
   expect(warnings).toMatchObject([
-    { kind: 'ship', message: `slow chunks. ${MISTAKES['large-carry'].rewrite}` },
+    { kind: 'ship', message: `many chunks. ${MISTAKES['output-too-large'].rewrite}` },
     { kind: 'bill' },
     { kind: 'bill' },
     { code: 'error-after-transaction', id: 1 },

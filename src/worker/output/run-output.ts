@@ -1,6 +1,7 @@
 import type { MistakeCode } from '../../core/mistakes.ts'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { currentRuns } from '../../core/run-scope.ts'
+import type { ScopedHandler } from '../../core/run-scope.ts'
 import type { Schema } from '../../core/schema.ts'
 import { byteLength } from '../../core/text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -30,10 +31,13 @@ import { ReplayedProgress } from './replayed-progress.ts'
 export interface RunOutputOptions {
   readonly run: StepOwner & {
     readonly kind: string
-    readonly startedAt: number
+    readonly handled: ScopedHandler
     readonly abortReason: Error | undefined
     readonly settlement: { readonly phase: string }
-    readonly services: Pick<WorkflowServices, 'clock' | 'maxPayload' | 'warn'> & {
+    readonly services: Pick<
+      WorkflowServices,
+      'clock' | 'maxPayload' | 'warn' | 'refuseUnlessAllowed'
+    > & {
       readonly progress: (
         run: { readonly id: string; readonly run: number },
         progress: Progress,
@@ -49,13 +53,11 @@ export interface RunOutputOptions {
 }
 
 interface Attempt {
+  readonly step: string
+  readonly isAtMostOnce: boolean
   readonly segment: Segment
   phase: 'running' | 'returned' | 'failed'
 }
-
-// In characters: of one carry, of all that a run has encoded, and of those per millisecond of the run. Unlike a timer,
-// a count also works on the clock of the testing kit.
-const LARGE_CARRY = { each: 4_000, total: 50_000_000, perMs: 20_000 }
 
 // A storage slows down promises only from its first use on, so workers without output pay nothing for it.
 const currentAttempt = new AsyncLocalStorage<Attempt>()
@@ -74,7 +76,6 @@ export class RunOutput {
   /** By the name of the step. */
   readonly #lastAttempts = new Map<string, Attempt>()
   #runningAttempts = 0
-  #encodedLength = 0
   #phase: 'open' | 'returned' | 'interrupted' = 'open'
 
   constructor({ history, ...options }: RunOutputOptions) {
@@ -151,7 +152,7 @@ export class RunOutput {
         ? this.#chunks.append(text, bytes, {
             after: state.workflow?.recorder.log.lastUsed,
             dependsOn: state.workflow?.recorder.latestReceived?.name,
-            carry: this.#carryOfChunk(),
+            carry: this.#carryText(),
             hasUsedCarry: this.hasUsedCarry,
           })
         : this.#buffer.append(attempt.segment, text, bytes)
@@ -202,9 +203,11 @@ export class RunOutput {
   async runAttempt<T>(
     step: string,
     call: (emit: (chunk: unknown) => void) => Promise<T>,
+    isAtMostOnce: boolean,
   ): Promise<T> {
     this.#discard(this.#lastAttempts.get(step))
-    const attempt: Attempt = { segment: this.#buffer.createSegment(step), phase: 'running' }
+    const segment = this.#buffer.createSegment(step)
+    const attempt: Attempt = { step, isAtMostOnce, segment, phase: 'running' }
     this.#attempts.add(attempt)
     this.#lastAttempts.set(step, attempt)
     this.#runningAttempts += 1
@@ -248,14 +251,18 @@ export class RunOutput {
     }
   }
 
-  /** `length`: the result of `onCheckpointRequested`. Throws `LeaseLostError`. */
+  /** `length`: the result of `onCheckpointRequested`. Throws `LeaseLostError`, or a refusal. */
   async beforeCheckpoint(carry: string, length: number): Promise<void> {
     const attempt = this.#callingAttempt()
-    if (attempt?.phase === 'running' && attempt.segment.length > 0)
-      this.#warn(
-        'checkpoint-in-emitting-step',
-        'precedes a checkpoint in its step, so a retry would discard it and skip its work',
+    if (attempt?.phase === 'running' && attempt.segment.length > 0 && !attempt.isAtMostOnce) {
+      const { services, handled } = this.#options.run
+      const detail =
+        'this step has emitted chunks, and now saves a checkpoint. Its next attempt would discard those chunks, but skip their work.'
+      services.refuseUnlessAllowed(
+        { code: 'checkpoint-in-emitting-step', option: 'name', value: attempt.step, detail },
+        handled,
       )
+    }
     if (this.#phase === 'open') {
       if (this.#options.state.workflow !== undefined) this.#chunks.listForReplay()
       this.#chunks.save(carry, length)
@@ -320,17 +327,6 @@ export class RunOutput {
   #callingAttempt(): Attempt | undefined {
     const current = currentAttempt.getStore()
     return current !== undefined && this.#attempts.has(current) ? current : undefined
-  }
-
-  #carryOfChunk(): string | undefined {
-    const text = this.#carryText()
-    if (text === undefined || text.length < LARGE_CARRY.each) return text
-    const { services, startedAt } = this.#options.run
-    const elapsedMs = services.clock.now() - startedAt
-    this.#encodedLength += text.length
-    if (this.#encodedLength > Math.max(LARGE_CARRY.total, LARGE_CARRY.perMs * elapsedMs))
-      this.#warn('large-carry', 'is slow to emit, because each one encodes the whole carry')
-    return text
   }
 
   #carryText(): string | undefined {

@@ -3,7 +3,7 @@ import type { Run } from '../../../src/index.ts'
 import { failIf, onTestMill } from './case.ts'
 import type { Case, Program } from './case.ts'
 
-const campaign = defineJob('campaign', { carry: { next: 0, text: '' }, output: typed<number>() })
+const campaign = defineJob('campaign', { carry: { next: 0 }, output: typed<number>() })
 const mail = defineJob('mail', { input: typed<{ to: number; token?: number }>() })
 
 type Handler = (
@@ -64,17 +64,6 @@ export const HANDLER_CASES: readonly Case[] = [
     advice: "the row's id and version",
     program: syncedVersions(false),
     right: [1],
-  },
-  {
-    code: 'large-carry',
-    title: 'a loop that emits',
-    advice: 'Keep the carry small',
-    program: mailsOf(async (run, isRewritten) => {
-      if (!isRewritten) run.carry.text = 'x'.repeat(200_000)
-      for (; run.carry.next < 260; run.carry.next += 1) run.emit(run.carry.next)
-      await run.enqueue(mail, { to: run.carry.next }, { name: 'report' })
-    }),
-    right: [260],
   },
   {
     code: 'missing-await',
