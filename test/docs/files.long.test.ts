@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { manualPages } from '../support/guide.ts'
 
@@ -53,17 +52,6 @@ test('the tests on the page about testing pass, with the saga of the recipes', (
   expect(stdout + stderr).toContain('7 passed (7)')
   expect(stdout + stderr).not.toContain('points-skipped')
   expect(status).toBe(0)
-})
-
-test('the workflow that kills its process continues as the page shows', () => {
-  const [, shown] = /```text\n(\$ [^]*?)```/.exec(read('docs/guide/workflows.md')) ?? []
-  const { code } = transformSync(files.get('crash.mts') ?? '', { loader: 'ts', target: 'node26' })
-  writeFileSync(join(cwd, 'crash.mjs'), code)
-
-  const starts = [node('crash.mjs'), node('crash.mjs')]
-
-  expect(starts.map(({ signal, status }) => signal ?? status)).toEqual(['SIGKILL', 0])
-  expect(starts.map(({ stdout }) => `$ node crash.mts\n${stdout}`).join('')).toBe(shown)
 })
 
 function node(...argv: readonly string[]) {

@@ -18,16 +18,13 @@ async function runSnippet(text: string, fakes: Fakes): Promise<void> {
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
 }
 
-test.each([
-  ['assigns an outer variable loses', '// Wrong: after', undefined],
-  ['returns its value keeps', 'sendLabel(address', 'Elm Street'],
-])('a step that %s the address at a replay', async (_how, text, expected) => {
+test('a step that returns the address keeps it at a replay', async () => {
   const labels: unknown[] = []
-  await runSnippet(text, {
+  await runSnippet('sendLabel(address', {
     findAddress: () => 'Elm Street',
     sendLabel: (address: unknown) => void labels.push(address),
   })
-  expect(labels).toEqual([expected])
+  expect(labels).toEqual(['Elm Street'])
 })
 
 test('a step that checks the error of its SDK is retried with the same key', async () => {
@@ -61,5 +58,26 @@ test('the subscription changes its key after a decline, and keeps it through any
   await mill.drain(code.handlers(), { for: '3d' })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { month: 1 } })
   expect([...responses.values()]).toEqual(['declined', 'paid'])
-  expect(output.lines).toEqual([])
+  expect(output.lines).toEqual(['ada, month 0: paid'])
+})
+
+test('the subscription bills twelve months at one local time, despite a repeated signup', async () => {
+  await using mill = await testMill({
+    database: await poolOfFile(),
+    now: new Date('2027-01-17T08:00Z'),
+  })
+  const times: string[] = []
+  function charge(): string {
+    times.push(mill.now.toISOString().slice(5, 16))
+    return 'paid'
+  }
+  const at = ['docs/guide/workflow-recipes.md', '.handle(subscription'] as const
+  const code = loadCode(at, { charge, console: fakeConsole() })
+  const input = { subscriptionId: 'ada', since: '2027-01-31T08:00Z', month: 0 }
+  for (const duration of ['20d', '400d'] as const) {
+    await mill.enqueue(code.get('subscription'), input)
+    await mill.drain(code.handlers(), { for: duration })
+  }
+  expect(times).toHaveLength(12)
+  expect(times.slice(0, 3)).toEqual(['01-31T08:00', '02-28T08:00', '03-31T07:00'])
 })

@@ -21,11 +21,6 @@ const EXEMPTIONS: readonly (readonly [Location, reason: string])[] = [
   [['docs/guide/streams-and-projections.md', 'update documents'], NOT_A_JOB],
   [['docs/guide/streams-and-projections.md', 'search.example.com'], NOT_A_JOB],
   [UNGUARDED_BOOKING, 'It is wrong on purpose, as races.test.ts shows.'],
-  [
-    ['docs/guide/workflows.md', '// Wrong: after'],
-    'It is wrong on purpose, as step-rules.test.ts shows.',
-  ],
-  [['docs/guide/workflows.md', '// crash.mts'], 'It kills its own process.'],
   [['examples/ai-report/README.md', 'run.patched('], 'It is an edit of report.ts for a deploy.'],
   [['src/mill.ts', "'totals', transaction"], NOT_A_JOB],
   [['src/mill.ts', "'totals', signal"], NOT_A_JOB],

@@ -176,18 +176,6 @@ export const JOB_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'each page is imported at least once',
-    at: ['docs/guide/pause-and-carry.md', '.handle(importPages'],
-    async run(mill, load) {
-      const output = fakeConsole()
-      const code = load({ console: output })
-      await mill.enqueue(code.get('importPages'), { pages: 2 })
-      await finish(mill, code.handlers())
-      const pages = output.lines.map((line) => line.at(-1))
-      assertAtLeastOnce(pages, ['1', '2'])
-    },
-  },
-  {
     title: 'polling ends with the URL',
     at: ['docs/guide/pause-and-carry.md', '.handle(awaitExport'],
     async run(mill, load) {

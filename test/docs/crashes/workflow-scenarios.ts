@@ -225,17 +225,6 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'a new job sends one SMS and no mail',
-    at: ['docs/guide/changing-workflows.md', 'notify by SMS'],
-    async run(mill, load) {
-      const notify = fakeService('notify')
-      const code = load({ write: () => 'draft', notify })
-      await mill.enqueue(fragment)
-      await finish(mill, [asHandler(code)])
-      expect(notify.applied).toEqual(['sms'])
-    },
-  },
-  {
     title: 'the saga charges and ships once',
     at: ['docs/guide/workflow-recipes.md', '// order.ts'],
     async run(mill, load) {
@@ -291,7 +280,11 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
       const charge = fakeService('charge', (_month: number) => 'paid')
-      const code = load({ charge: (_id: string, month: number, key: string) => charge(month, key) })
+      const output = fakeConsole()
+      const code = load({
+        console: output,
+        charge: (_id: string, month: number, key: string) => charge(month, key),
+      })
       const { id } = await mill.enqueue(code.get('subscription'), {
         subscriptionId: 'ada',
         since: mill.now.toISOString(),
@@ -301,10 +294,11 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
       await mill.signal(code.get<Workflow>('subscription'), id, 'cancel', undefined)
       await finish(mill, code.handlers())
       expect(charge.applied).toEqual([0, 1])
+      assertAtLeastOnce(output.lines, ['ada, month 0: paid', 'ada, month 1: paid'])
     },
   },
   {
-    title: 'a declined card is tried three times, and the account is locked',
+    title: 'a declined card is tried four times, and the partner is told',
     at: ['docs/guide/workflow-recipes.md', '.handle(subscription'],
     async run(mill, load) {
       const output = fakeConsole()
@@ -319,8 +313,8 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
         month: 1,
       })
       await finish(mill, code.handlers())
-      expect(charge.applied).toEqual([1, 1, 1])
-      assertAtLeastOnce(output.lines, ['bob is locked'])
+      expect(charge.applied).toEqual([1, 1, 1, 1])
+      assertAtLeastOnce(output.lines, ['bob, month 1: declined'])
     },
   },
   {

@@ -14,12 +14,9 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
     ['docs/guide/live-output.md', '.handle(ask'],
     ['docs/guide/looking-inside.md', '.handle(report'],
     ['docs/guide/nestjs.md', '@Handle(welcome'],
-    ['docs/guide/pause-and-carry.md', '.handle(importPages'],
     ['docs/guide/workers.md', '.handle(primes'],
-    ['docs/guide/workflows.md', '// crash.mts'],
     ['docs/reference/job-options.md', '.handle(bill'],
   ],
-  'It is wrong on purpose.': [['docs/guide/workflows.md', '// Wrong: after']],
   'A consumer has no attempts to use up: its events stay until a batch commits.': [
     ['docs/guide/streams-and-projections.md', 'search.example.com'],
   ],
@@ -41,7 +38,6 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
   ],
   "It is part of a handler, whose kind and retries are the reader's own.": [
     ['docs/guide/changing-workflows.md', 'polish the draft'],
-    ['docs/guide/changing-workflows.md', 'notify by SMS'],
     ['docs/guide/signals-and-children.md', 'run.callMany('],
   ],
 }

@@ -192,7 +192,7 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
       })
       assertOnceEach(paid)
       expect(declining.size).toBe(0)
-      expect(output.lines).toEqual([])
+      assertOnceEach(output.lines.map((line) => line.replace(', month 0: paid', '')))
     },
   },
   {
