@@ -48,13 +48,14 @@ test('a checkpoint in a step that has emitted is refused, and corrected code los
   expect(await mill.complete(emitPages)).toEqual([0, 1])
 })
 
+const resumed: Handler = (run) =>
+  run.step('pages', async () => {
+    for (let page = 0; page < run.carry; page += 1) run.emit(page)
+    await emitPages(run)
+  })
+
 test('a step that emits the earlier parts again can allow its checkpoints', async () => {
   await using mill = await startBook()
-  const resumed: Handler = (run) =>
-    run.step('pages', async () => {
-      for (let page = 0; page < run.carry; page += 1) run.emit(page)
-      await emitPages(run)
-    })
   expect(await mill.complete(resumed, [CODE])).toEqual([0, 1])
 })
 

@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
-import { defineHandlers, defineJob, GiveUp, typed } from '../../src/index.ts'
+import { defineHandlers, defineJob, typed } from '../../src/index.ts'
 import type { Logger, MistakeCode } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
 import { poolOfFile } from '../support/file-database.ts'

@@ -47,7 +47,8 @@ test.each(['step', 'child'] as const)(
   async (form) => {
     await using mill = await afterOutage(form)
     const reason = 'older-input'
-    const children = form === 'child' ? [{ id: expect.any(String), reason, workflow: mill.id }] : []
+    const child = { id: expect.any(String), reason, workflow: mill.id }
+    const children = form === 'child' ? [child] : []
     for (const dryRun of [true, false]) {
       const { blocked = [] } = await mill.jobs.retry({ state: 'dead' }, { dryRun })
       expect(new Set(blocked)).toEqual(new Set([{ id: mill.id, reason }, ...children]))
