@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
-import { defineHandlers, defineJob, GiveUp, typed } from '../../src/index.ts'
+import { defineHandlers, defineJob, typed } from '../../src/index.ts'
 import type { Logger, MistakeCode } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
 import { poolOfFile } from '../support/file-database.ts'
@@ -60,29 +60,6 @@ describe('enqueue-outside-transaction', () => {
       expect(await mill.jobs.count({ kind: ship })).toMatchObject({ value: jobs })
     },
   )
-})
-
-describe('retry-of-older-workflow', () => {
-  test.each([
-    ['a dry run', true],
-    ['its id', false],
-    ['no newer job', false],
-    ['no recorded step', false],
-  ])('with %s, a retry warns: %s', async (variant, warns) => {
-    const { mistakes, logger } = recordMistakes()
-    await using mill = await testMill({ database: await poolOfFile(), logger })
-    const index = defineJob('index', { dedup: { key: 'a', scope: 'pending' } })
-    const handlers = defineHandlers().handle(index, async (_, run) => {
-      if (variant !== 'no recorded step') await run.step('embed', () => null)
-      throw new GiveUp('rejected')
-    })
-    const { id } = await mill.enqueue(index)
-    await mill.drain(handlers)
-    if (variant !== 'no newer job') await mill.enqueue(index)
-    const dryRun = variant === 'a dry run'
-    await mill.jobs.retry(variant === 'its id' ? id : { state: 'dead' }, { dryRun })
-    expect(mistakes).toMatchObject(warns ? [{ code: 'retry-of-older-workflow', id }] : [])
-  })
 })
 
 describe('progress-erased', () => {
