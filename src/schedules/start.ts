@@ -52,7 +52,7 @@ export function resumedFireAt(row: ScheduleRow, now: number): number | null {
 export function changedTimes(
   settings: ScheduleSettings,
   row: ScheduleRow,
-  now: number,
+  { now, hasSameJob }: { readonly now: number; readonly hasSameJob: boolean },
 ): Times | null {
   const { timing, startAt, endAt, maxJobs } = settings
   if (movesStart(startAt, row, now)) return firstTimes(settings, now, row.created_at ?? now)
@@ -60,7 +60,11 @@ export function changedTimes(
   const hasSamePattern = patternOf(stored) === patternOf(timing)
   // The months until the next time may have been paid for, so a new number of months applies after it.
   const keepsNext = hasSamePattern || (stored.type === 'months' && timing.type === 'months')
-  if (!keepsNext) return afterNewPattern(settings, row, now)
+  if (!keepsNext) {
+    const times = afterNewPattern(settings, row, now)
+    // With another kind or input, the job of the old time would be one that neither registration has asked for.
+    return hasSameJob ? withDueTime(times, { settings, row, now }) : times
+  }
   const zone = zoneOf(timing)
   const hasSameEnd = endAt === row.end_at && maxJobs === row.max_jobs
   if (hasSamePattern && zone === zoneOf(stored) && hasSameEnd) return null
@@ -98,6 +102,24 @@ function afterNewPattern(
   const phase = isStarting || timing.type === 'months' ? (passed ?? startAt ?? now) : now
   const next = boundaryAfter(timing, now, phase)
   return { startAt, localStart: localStartOf(timing, phase), next }
+}
+
+/**
+ * A time that is due still gets a job, as it would have if a worker had been quicker. If the new pattern has matched since,
+ * its latest match stands in for that time, so that `catchUp` finds no others from before the change.
+ */
+function withDueTime(
+  times: Times,
+  { settings, row, now }: { settings: ScheduleSettings; row: ScheduleRow; now: number },
+): Times {
+  const { next_fire_at: oldest } = row
+  if (oldest === null || !isDue(row, now) || (times.next ?? Infinity) <= now) return times
+  const until = Math.min(now, settings.endAt ?? now)
+  const due = Math.max(oldest, boundaryUntil(timingOf(row), until, oldest) ?? oldest)
+  const { localStart } = times
+  const timing =
+    settings.timing.type === 'months' ? { ...settings.timing, localStart } : settings.timing
+  return { ...times, next: Math.max(due, boundaryUntil(timing, until, due) ?? due) }
 }
 
 const patternOf = (timing: Timing): string | number =>

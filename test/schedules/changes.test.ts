@@ -1,7 +1,7 @@
 import { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { createNamespace } from '../../src/database/namespace.ts'
-import { defineJob, open } from '../../src/index.ts'
+import { defineJob, open, typed } from '../../src/index.ts'
 import { resumeSchedule } from '../../src/schedules/statements.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { collect } from '../support/collect.ts'
@@ -12,7 +12,7 @@ import { manualSetup, NOON } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
-import { nextOf } from './fire/fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
 const HOUR = 3_600_000
 const hourly = { every: '1h', kind: defineJob('sweep') } as const
@@ -113,3 +113,31 @@ test('no change sends a hint while the notification queue is half full', async (
     await sql.end()
   }
 })
+
+const report = defineJob('report', { input: typed<string>() })
+const daily = { cron: '0 13 * * *', kind: report, input: 'orders', catchUp: { all: 24 } } as const
+
+test.each([
+  ['a later hour', { cron: '0 20 * * *' }, [1], 8],
+  ['an earlier hour', { cron: '0 6 * * *' }, [1], 18],
+  ['an interval', { cron: undefined, every: '1d' }, [1], 25],
+  ['a pattern that has matched several times since', { cron: '0 * * * *' }, [4], 5],
+  ['another pattern and input', { cron: '0 20 * * *', input: 'users' }, [], 8],
+  [
+    'another pattern and kind',
+    { cron: '0 20 * * *', kind: defineJob('purge', { input: typed<string>() }) },
+    [],
+    8,
+  ],
+] as const)(
+  'a due time gets one job if only the timing changes: %s',
+  async (_title, change, hours, nextHour) => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', daily)
+    t.clock.leap(4.5 * HOUR)
+    await t.mill.schedule('s', { ...daily, ...change })
+    await startUnrelatedWorker(t.mill)
+    await until(async () => (await nextOf(t.mill, 's')) === NOON + nextHour * HOUR)
+    expect(await boundariesOf(t.mill, 's')).toEqual(hours.map((hour) => NOON + hour * HOUR))
+  },
+)
