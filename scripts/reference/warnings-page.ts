@@ -18,11 +18,11 @@ const HEAD = `# Warnings
 When Millrace detects a likely mistake in your code, it logs a warning and continues. The field \`code\` is stable across
 releases. The field \`kind\` names the kind, outbox or stream, if the warning is about one.
 
-- A worker logs each warning once per kind. It logs \`error-after-transaction\` and \`second-transaction\` every time,
+- A worker logs each warning once per kind. It logs \`error-after-transaction\` every time,
   and \`unserved-queue\` again if the problem returns.
 - A client repeats a warning about its calls at most once in ten minutes.
 - \`testMill\` and \`runHandler\` print these warnings to standard error. \`drain\` and \`crashTest\` throw on
-  \`error-after-transaction\` and \`second-transaction\`.
+  \`error-after-transaction\`.
 - With \`enqueue-outside-transaction\` and \`isolation-lowered\`, the call also rejects, unless the code is allowed.
 
 ## Allow a warning
