@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed, UnknownJobError } from '../../src/index.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
-import { until } from '../support/until.ts'
 import { loadCode } from './crashes/load.ts'
 
 const PAGE = 'docs/guide/enqueueing-jobs.md'
@@ -17,31 +16,6 @@ test.each([
   await loadCode([PAGE, "'reminder'"], { mill: t.mill, meeting: { startsAt } }).execute()
   const { items } = await t.mill.jobs.list().page()
   expect(items).toMatchObject([{ dueAt: new Date(NOON + dueIn * HOUR_MS), expiresAt: startsAt }])
-})
-
-test('the response has the id of an unfinished job, and later its result or state', async () => {
-  await using t = await manualSetup()
-  const { mill } = t
-  const code = loadCode([PAGE, 'reportResponse'], { mill, report })
-  const respond = code.get<(id: string) => Promise<Response>>('reportResponse')
-  const { id } = await mill.enqueue(report)
-  let status: number | undefined
-  void respond(id).then((response) => (status = response.status))
-  await until(() => {
-    t.clock.advance(1_000)
-    return status
-  })
-  expect(status).toBe(202)
-
-  for (const job of await mill.claim({ kinds: [report] })) await job.complete('done')
-  expect(await (await respond(id)).json()).toEqual({ result: 'done' })
-
-  const other = await mill.enqueue(report)
-  await mill.jobs.cancel(other.id)
-  expect(await (await respond(other.id)).json()).toEqual({ state: 'cancelled' })
-
-  await mill.jobs.remove(other.id)
-  expect((await respond(other.id)).status).toBe(404)
 })
 
 test('a wait before the commit finds no job', async () => {

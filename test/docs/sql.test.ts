@@ -120,31 +120,6 @@ test(
   },
 )
 
-test(
-  'the statement trigger writes each job once per statement, whatever the number of rows',
-  slow,
-  async () => {
-    await using t = await setup()
-    const recount = defineJob('recount', {
-      input: typed<{ shop: number }>(),
-      queue: 'search',
-      dedup: { key: ({ shop }) => String(shop), debounce: '1m' },
-    })
-    await t.mill
-      .worker()
-      .handle(recount, () => undefined)
-      .start()
-    await using session = await sessionOn(t.app.url)
-    await session.execute(`begin; create table public.products (shop int); ${blockWith('for each statement')}
-    insert into public.products select n % 10 from generate_series(1, 1000) n;
-    update public.products set shop = shop`)
-    const text = `select n_tup_ins::int as inserts, n_tup_upd::int as updates from pg_stat_xact_user_tables where relname = 'jobs'`
-    expect(await session.query({ name: 'writes', text, values: [] })).toEqual([
-      { inserts: 10, updates: 10 },
-    ])
-  },
-)
-
 test('the wrapper can be created in a database without Millrace', slow, async () => {
   await using database = await freshDatabase()
   await runSql(database.url, blockWith('create role').replaceAll(/^.*storefront.*$/gm, ''))

@@ -9,7 +9,6 @@ import { amountsOf, resetTenants, TENANTS } from './fixture.ts'
 import { invoicing } from './invoices.ts'
 import { createInvoice, webhooks } from './jobs.ts'
 import { receiveOrder } from './orders.ts'
-import { applyPlan } from './plans.ts'
 import { getJob, listJobs } from './status.ts'
 import { wrappingEverything } from './usual-extensions.ts'
 
@@ -100,11 +99,11 @@ void test("a 429 delays only that tenant's webhooks", async (t) => {
   assert.deepEqual([await statesOf('acme'), await statesOf('globex')], [['pending'], ['completed']])
 })
 
-void test("a plan changes only that tenant's limit", async () => {
+void test("an override changes only that tenant's limit", async () => {
   for (const tenant of TENANTS) await enqueueOrders(tenant, 12)
-  await applyPlan('acme', 'pro')
+  await mill.queues.limit('invoices', { concurrency: 10 }, { group: 'acme' })
   assert.deepEqual(await claimable(), [10, 2])
-  await applyPlan('acme', 'free')
+  await mill.queues.limit('invoices', {}, { group: 'acme' })
   assert.deepEqual(await claimable(), [2, 2])
 })
 
