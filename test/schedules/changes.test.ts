@@ -114,7 +114,8 @@ test('no change sends a hint while the notification queue is half full', async (
   }
 })
 
-const report = defineJob('report', { input: typed<string>() })
+const kindOf = (name: string) => defineJob(name, { input: typed<string>() })
+const report = kindOf('report')
 const daily = { cron: '0 13 * * *', kind: report, input: 'orders', catchUp: { all: 24 } } as const
 
 test.each([
@@ -123,12 +124,7 @@ test.each([
   ['an interval', { cron: undefined, every: '1d' }, [1], 25],
   ['a pattern that has matched several times since', { cron: '0 * * * *' }, [4], 5],
   ['another pattern and input', { cron: '0 20 * * *', input: 'users' }, [], 8],
-  [
-    'another pattern and kind',
-    { cron: '0 20 * * *', kind: defineJob('purge', { input: typed<string>() }) },
-    [],
-    8,
-  ],
+  ['another pattern and kind', { cron: '0 20 * * *', kind: kindOf('purge') }, [], 8],
 ] as const)(
   'a due time gets one job if only the timing changes: %s',
   async (_title, change, hours, nextHour) => {
