@@ -1,5 +1,5 @@
 // Prints the CPU seconds that a fixed workload takes on this machine. That is one **unit**, in which
-// CI reports its steps and CONTRIBUTING.md states the budgets. Changing the workload changes them all.
+// CI reports its steps and docs/contributing/ci.md states the budgets. Changing the workload changes them all.
 const ROUNDS = 5
 const ROWS = 600_000
 

@@ -10,11 +10,12 @@ import { sitePath, titleOf } from './pages.mjs'
  * @returns {DefaultTheme.SidebarItem[]}
  */
 export function manualSidebar(entryPoints) {
-  const decisions = pagesIn('docs/adr').map((path) => ({ text: titleOf(path), path }))
+  const forContributors = ['CONTRIBUTING.md', 'ARCHITECTURE.md', ...pagesIn('docs/contributing')]
   return [
     ...groups().map(({ text, pages }) => ({ text, collapsed: false, items: pages.map(toItem) })),
     { text: 'API', collapsed: false, items: entryPoints },
-    { text: 'Design decisions', collapsed: true, items: decisions.map(toItem) },
+    { text: 'Contributing', collapsed: true, items: forContributors.map(titledItem) },
+    { text: 'Design decisions', collapsed: true, items: pagesIn('docs/adr').map(titledItem) },
   ]
 }
 
@@ -40,6 +41,11 @@ function pagesIn(folder) {
   return list(join(repository, folder))
     .filter((name) => name.endsWith('.md'))
     .map((name) => `${folder}/${name}`)
+}
+
+/** @param {string} path */
+function titledItem(path) {
+  return toItem({ text: titleOf(path), path })
 }
 
 /** @param {{ text: string, path: string }} page */

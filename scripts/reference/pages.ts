@@ -9,26 +9,24 @@ import { clockChangesPage } from './clock-changes-page.ts'
 import { dashboardApiPage } from './dashboard-api-page.ts'
 import { errorsPage } from './errors-page.ts'
 import type { ErrorSources } from './errors-page.ts'
-import { schemaPage } from './schema-page.ts'
+import { schemaPages } from './schema-page.ts'
 import type { RunQuery } from './schema-page.ts'
 import { schemaSql } from './schema-sql.ts'
 import { supportPage } from './support-page.ts'
 import { warningsPage } from './warnings-page.ts'
 
-export const referenceFolder: string = fileURLToPath(
-  new URL('../../docs/reference/', import.meta.url),
-)
+export const docsFolder: string = fileURLToPath(new URL('../../docs/', import.meta.url))
 const sourceFolder = fileURLToPath(new URL('../../src/', import.meta.url))
 
-/** The generated pages of the reference, by file name. */
+/** The generated pages, by their path in `docs`. */
 export async function referencePages(): Promise<ReadonlyMap<string, string>> {
   return new Map([
-    ['errors.md', errorsPage(exportedErrors())],
+    ['reference/errors.md', errorsPage(exportedErrors())],
     ...(await schemaFiles()),
-    ['clock-changes.md', clockChangesPage()],
-    ['warnings.md', warningsPage()],
-    ['support.md', supportPage()],
-    ['dashboard-api.md', dashboardApiPage()],
+    ['reference/clock-changes.md', clockChangesPage()],
+    ['reference/warnings.md', warningsPage()],
+    ['reference/support.md', supportPage()],
+    ['reference/dashboard-api.md', dashboardApiPage()],
   ])
 }
 
@@ -61,9 +59,11 @@ async function schemaFiles(): Promise<readonly (readonly [string, string])[]> {
       const { rows } = await instance.query<Readonly<Record<string, unknown>>>(text)
       return rows
     }
+    const { stable, internal } = await schemaPages(runQuery)
     return [
-      ['schema.md', await schemaPage(runQuery)],
-      ['schema.sql', await schemaSql(runQuery)],
+      ['reference/schema.md', stable],
+      ['contributing/internal-schema.md', internal],
+      ['reference/schema.sql', await schemaSql(runQuery)],
     ]
   } finally {
     await instance.close()

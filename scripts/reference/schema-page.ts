@@ -10,8 +10,15 @@ const PUBLIC_FUNCTIONS = [
   'repair_outbox',
 ]
 
-/** `docs/reference/schema.md`, from a migrated database. Throws if an object has no comment. */
-export async function schemaPage(runQuery: RunQuery): Promise<string> {
+interface SchemaPages {
+  /** `docs/reference/schema.md` */
+  readonly stable: string
+  /** `docs/contributing/internal-schema.md` */
+  readonly internal: string
+}
+
+/** The pages about a migrated database. Throws if an object has no comment. */
+export async function schemaPages(runQuery: RunQuery): Promise<SchemaPages> {
   const columns = await queryStrings(runQuery, COLUMNS)
   const indexes = await queryStrings(runQuery, INDEXES)
   const checks = await queryStrings(runQuery, CHECKS)
@@ -29,7 +36,7 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
       ...checkList(checks.filter(own)),
     ].join('\n\n')
   }
-  return [
+  const stable = [
     HEAD,
     ...relations.filter(({ kind }) => kind === 'v').map(section),
     '## Functions',
@@ -37,29 +44,33 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
     ...PUBLIC_FUNCTIONS.flatMap((name) =>
       functions.filter((row) => row['name'] === name).map(functionSection),
     ),
-    TABLES_HEAD,
+  ]
+  const internal = [
+    INTERNAL_HEAD,
     ...relations.filter(({ kind }) => kind === 'r').map(section),
-    '## Other functions',
+    '## Functions',
     'Millrace calls these from its own statements, views and triggers.',
     ...functions.filter(({ name = '' }) => !PUBLIC_FUNCTIONS.includes(name)).map(functionSection),
   ]
-    .join('\n\n')
-    .concat('\n')
+  return { stable: `${stable.join('\n\n')}\n`, internal: `${internal.join('\n\n')}\n` }
 }
 
 const HEAD = `# Schema
 
-This page lists what \`millrace migrate up\` creates, with the default schema \`millrace\` and no prefix. \`npm run reference\`
-generates it from the comments in a migrated database. \`docs/reference/schema.sql\` has the full definitions.
+This page lists the views and functions that you can use, with the default schema \`millrace\` and no prefix. The tables and the
+other functions in [\`schema.sql\`](schema.sql) are internal, and any release may change them. Do not write to the tables: change jobs
+with \`mill.jobs\` or the \`millrace\` command.
 
 ## Views
 
 Use the views for your own queries. Their columns stay the same when the tables change.`
 
-const TABLES_HEAD = `## Tables
+const INTERNAL_HEAD = `# Internal tables and functions
 
-The tables are internal, and any release may change them. They are listed to help you read query plans and the source. Do not
-write to them: change jobs with \`mill.jobs\` or the \`millrace\` command.
+\`npm run reference\` generates this page from the comments in a migrated database. Any release may change these objects.
+[Schema](../reference/schema.md) has the stable views and functions, and [\`schema.sql\`](../reference/schema.sql) the full definitions.
+
+## Tables
 
 Each job has one row in \`jobs\`, and one row in exactly one of \`ready\` (pending), \`leases\` (running) and \`finished\` (ended).
 

@@ -111,7 +111,7 @@ Behind a pooler in **transaction mode**, such as PgBouncer with \`pool_mode = tr
 - Poolers drop or reject connection settings (\`ignore_startup_parameters\`), so Millrace applies them in each transaction. If
   the role has unusual defaults, such as a different isolation level or \`DateStyle\`, or a short \`statement_timeout\`, every
   statement is wrapped in a transaction and takes three round trips. An enqueue with a dedup key always is.
-- Query plans are [pinned](../adr/0005-two-settings-pin-the-query-plans.md) and JIT is off, as on a direct connection. These
+- Query plans are pinned and JIT is off, as on a direct connection. These
   settings are sent with each statement that needs them and end with its transaction, so other clients and your own SQL never get them. They
   add no round trip, except two with pg-native.
 

@@ -1,5 +1,5 @@
 /**
- * A group is stored as a queue of its own (docs/adr/0035). The column `queue` has the name of the queue,
+ * A group is stored as a queue of its own (ADR 35). The column `queue` has the name of the queue,
  * U+001F and the group. Only this module joins and splits such names.
  *
  * A `StoredQueue` is a string at run time, but the compiler does not accept it as one. So it cannot reach

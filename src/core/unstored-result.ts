@@ -1,6 +1,6 @@
 import { ResultNotStoredError } from '../errors.ts'
 
-// A result that cannot be stored is marked by whitespace before its JSON, which spells the cause (docs/adr/0080). Every
+// A result that cannot be stored is marked by whitespace before its JSON, which spells the cause (ADR 80). Every
 // statement that copies a result to a parent keeps the whitespace, and a reader that does not know it parses the JSON alone.
 
 const MARKER = '\r\t\r\t'

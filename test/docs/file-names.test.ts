@@ -10,6 +10,9 @@ test.each([
   'docs/contributing/writing-statements.md',
   'docs/contributing/long-tests.md',
   'docs/contributing/claims.md',
+  'docs/contributing/recipes.md',
+  'docs/contributing/manual.md',
+  'docs/contributing/releases.md',
 ])('every file that %s names by its path exists', (page) => {
   const text = readFileSync(`${root}${page}`, 'utf8')
   const paths = [...text.matchAll(/`((?:[\w-]+\/)+[\w.-]+\.(?:ts|mjs))`/g)].map(

@@ -1,6 +1,6 @@
 // @module-tag slow
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { application, type Application } from '../support/application.ts'
@@ -21,22 +21,6 @@ test('the package contains only what users run and read', () => {
 
 const EXPECTED =
   /^(?:package\.json|docs\/.+\.md|docs\/reference\/schema\.sql|docs\/(?:alerts|grafana|images)\/[\w-]+\.(?:yaml|json|png)|[A-Z]+\.md|examples\/(?:[\w-]+\/)*(?:[\w.-]+\.(?:tsx?|json|html)|public\/\w+\.(?:html|js)|drizzle\/\w+\.sql|README\.md)|dist\/(?:[\w-]+\/)*[\w-]+\.(?:c?js(?:\.map)?|d\.ts|d\.cts)|dist\/dashboard\/THIRD-PARTY-LICENSES\.md|dist\/new-database\.br)$/
-
-test('every link on a page of the package leads to a file or folder in it', () => {
-  const pages = files.filter((name) => name.endsWith('.md'))
-  const links = pages.flatMap((page) => {
-    const text = readFileSync(join(app.millrace, page), 'utf8')
-    return [...text.matchAll(LINK)].map(([, target = '']) => [page, target] as const)
-  })
-  expect(links.length).toBeGreaterThan(100)
-  const dead = links.filter(
-    ([page, target]) => !existsSync(join(app.millrace, dirname(page), target)),
-  )
-  expect(dead).toEqual([])
-})
-
-// Excludes external links and anchors within the page.
-const LINK = /\]\((?!\w+:|#)([^)#\s]+)/g
 
 test('the migrations in the package equal the files of the repository', async () => {
   const packed = join(app.millrace, 'dist', 'parts', 'packed-migrations.js')

@@ -52,7 +52,7 @@ interface Copy extends Pick<CopyDirectoryOptions, 'from' | 'onProgress'> {
 }
 
 /**
- * Copies a namespace from an embedded directory to a server (docs/adr/0054). The target gets all rows in one
+ * Copies a namespace from an embedded directory to a server (ADR 54). The target gets all rows in one
  * transaction. The source is marked before that commits, so the two can never both run the jobs. If the process
  * dies in between, the next call reads from the target's stamp whether it has committed.
  */

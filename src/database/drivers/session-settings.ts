@@ -214,7 +214,7 @@ const LIST_SETTINGS: ReadonlySet<string> = new Set(['DateStyle', 'search_path'])
  * Lets a server process keep the memory that its statements free. A claim of 1 000 jobs takes 700
  * kB. glibc keeps 128 kB of free memory at the end of its heap, or twice the largest block that was
  * ever freed (mallopt(3), M_MMAP_THRESHOLD), and returns the rest to the system. The next claim
- * then has to fetch it again page by page, which is slow (docs/adr/0018). This query allocates and
+ * then has to fetch it again page by page, which is slow (ADR 18). This query allocates and
  * frees a block of a megabyte, so more is kept. Without glibc it has no effect.
  */
 export const KEEP_MEMORY: Query = {

@@ -14,7 +14,7 @@ import type { Inspection } from './check.ts'
 import { findDrift } from './drift.ts'
 
 // The start check in a single statement, which assumes that the tables exist. It only decides that
-// all is well. In any other case `inspectDatabase` runs, and finds the problem (docs/adr/0052).
+// all is well. In any other case `inspectDatabase` runs, and finds the problem (ADR 52).
 
 /** A select list with the columns of `QuickFacts`. */
 export const QUICK_FACTS: string = `

@@ -1,7 +1,7 @@
 import { storedOption } from '../../core/job-options.ts'
 import type { TraceContext } from '../../core/contracts/tracing.ts'
 
-/** The trace context among the stored options of a job (docs/adr/0022). */
+/** The trace context among the stored options of a job (ADR 22). */
 export function traceContextOf(options: string | null): TraceContext | null {
   const traceparent = storedOption(options, 'traceparent')
   if (typeof traceparent !== 'string' || !TRACEPARENT.test(traceparent)) return null

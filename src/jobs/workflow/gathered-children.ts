@@ -1,7 +1,7 @@
 import { sqlOption } from '../../core/job-options.ts'
 
 // The row in `children` keeps a copy of the result or error of each child of `run.gather`, so that the child's record
-// may be deleted (docs/adr/0075).
+// may be deleted (ADR 75).
 
 /** Whether this row of `children` belongs to a `run.gather`. Null if the child has no record. */
 export const isGathered = (link: string): string =>

@@ -35,7 +35,7 @@ export interface EndedWorkflow {
   readonly isCleanedUp: boolean
 }
 
-/** What a manual retry does to the steps of a workflow (docs/adr/0030). The arrays hold step names. */
+/** What a manual retry does to the steps of a workflow (ADR 30). The arrays hold step names. */
 export interface RetryPlan {
   readonly forget: readonly string[]
   /** The step `from` and all later ones. */

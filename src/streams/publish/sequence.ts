@@ -10,7 +10,7 @@ import { findLateEvent, sequenceEvents, waitingStreams } from './sequence-statem
  * session is doing that for the stream, the call returns at once.
  *
  * So offsets have no gaps, and no reader misses an event, in whatever order transactions commit. No
- * publisher and no reader has to wait. See docs/adr/0011.
+ * publisher and no reader has to wait. See ADR 11.
  */
 export interface Sequencers {
   of(stream: string): Sequencer

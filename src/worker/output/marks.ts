@@ -3,7 +3,7 @@ import type { OutputHistory } from './output-statements.ts'
 
 /**
  * What a run stores beside its chunks, for the next run. A mark is stored before the step, carry or pause that it
- * refers to, so the next run checks whether that was committed (docs/adr/0056).
+ * refers to, so the next run checks whether that was committed (ADR 56).
  */
 export type Mark =
   /** The segment has a chunk at this index. Written for its first chunk, and for the first after any other mark. */

@@ -14,7 +14,7 @@ import { outboxRuleOf } from '../../outbox/outbox.ts'
 import type { Shared } from '../worker-context.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../../database/drivers/errors/sqlstates.ts'
 
-/** Stores the declarations of a process, and reports that it still has them (docs/adr/0047). */
+/** Stores the declarations of a process, and reports that it still has them (ADR 47). */
 export interface KindPublisher {
   /** Includes these kinds from the next report on. */
   add(kinds: Iterable<JobKind>): void

@@ -7,7 +7,7 @@ import type { StepRow } from './step-statements.ts'
 import type { CallCounts } from './workflow-run.ts'
 
 // `callMany` and `gather` are recorded as completed, with their counts. Without `settled`, they throw if a child did not
-// complete. The row's value marks such a call while it waits, and has the field `throws` if it threw (docs/adr/0075).
+// complete. The row's value marks such a call while it waits, and has the field `throws` if it threw (ADR 75).
 
 /** The value of a waiting call without `settled`. Others have none. Inspection would show any other JSON as an error. */
 export const THROWING_CALL = 'null'

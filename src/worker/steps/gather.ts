@@ -15,7 +15,7 @@ import { childResultOf, repeatChildrenAdvice } from './child-result.ts'
 
 const PAGE_ROWS = { first: 50, max: 500 }
 
-/** `run.gather(kind, inputs, options)`. It is recorded as a `callMany` (docs/adr/0075). */
+/** `run.gather(kind, inputs, options)`. It is recorded as a `callMany` (ADR 75). */
 export function prepareGather(
   workflow: Workflow,
   kind: JobKind,

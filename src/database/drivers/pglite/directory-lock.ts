@@ -32,7 +32,7 @@ export interface DirectoryLock {
 /**
  * Locks a data directory, because a second PGlite would overwrite the data of the first. A kernel lock
  * proves that the owner lives. The lock file names the owner, and is all that a process without kernel
- * locks sees. That process may take it over, so owners check `isHeld` (docs/adr/0065).
+ * locks sees. That process may take it over, so owners check `isHeld` (ADR 65).
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const host = requireHostname()

@@ -5,7 +5,7 @@ import type { Extension } from '@electric-sql/pglite'
 import { callMethod, hasMethod, property } from '../property.ts'
 import { createPreRunExtension, describeFileError, nodeFsOf } from './file-errors.ts'
 
-/** Makes a data directory survive a power failure. PGlite itself never syncs a file (docs/adr/0070). */
+/** Makes a data directory survive a power failure. PGlite itself never syncs a file (ADR 70). */
 export interface DiskSync {
   /** Syncs what has changed since the last call, in any process. Call it before PostgreSQL starts. */
   syncDirectory(): Promise<void>

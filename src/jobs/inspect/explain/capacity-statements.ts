@@ -2,7 +2,7 @@ import { sqlQueueOf } from '../../../core/stored-queue.ts'
 
 // Parts of statements that read a row `c` of the function `queue_capacity` or `limit_capacity`.
 
-/** The values of `ready.slot` (docs/adr/0058). */
+/** The values of `ready.slot` (ADR 58). */
 export const SLOTS = ['own', 'shared', 'offered'] as const
 export type Slot = (typeof SLOTS)[number]
 export const SLOT_ROWS: string = `unnest('{${SLOTS.join()}}'::text[])`

@@ -1,6 +1,6 @@
 import { sqlQueueOf } from '../../../core/stored-queue.ts'
 
-/** The filters for which `finished` can have an optional index (docs/adr/0051). */
+/** The filters for which `finished` can have an optional index (ADR 51). */
 export type ListIndex = 'kind' | 'queue'
 
 export const LIST_INDEXES: readonly ListIndex[] = ['kind', 'queue']

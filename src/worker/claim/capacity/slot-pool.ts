@@ -6,7 +6,7 @@ import type { Prefetch } from './prefetch.ts'
 import { MAX_TURNS, Quota } from './quota.ts'
 import type { Share } from './quota.ts'
 
-/** What the workers of a fleet's members have in common. Each uses it through `SharedSlots` (docs/adr/0062). */
+/** What the workers of a fleet's members have in common. Each uses it through `SharedSlots` (ADR 62). */
 export interface SlotPool {
   readonly prefetch: Prefetch
   readonly slots: Quota

@@ -30,7 +30,7 @@ import { createKeyShares, MAX_CHAIN_MS } from './shares.ts'
 
 /**
  * Some jobs wait only for the job before them: the next message of an outbox key, and the next job of a full group. The
- * statement that completes that job leases them, and they get its slot (docs/adr/0083). If its response is lost, it counts
+ * statement that completes that job leases them, and they get its slot (ADR 83). If its response is lost, it counts
  * as a lost claim.
  */
 export interface HandOver extends CompletionsWithSuccessors {

@@ -5,7 +5,7 @@ import type { LimitedResult } from '../send/claim-sender.ts'
 
 /**
  * A claim checks limits and holds, but a prefetched job starts later. If they change in between, the job goes back to
- * its queue, and another claim checks it again (docs/adr/0050).
+ * its queue, and another claim checks it again (ADR 50).
  */
 export interface Revocations {
   /** Marks the jobs of a claim that prefetches. A change may be announced before its response arrives. */

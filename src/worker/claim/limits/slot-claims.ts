@@ -58,7 +58,7 @@ const LOCKED_WAIT_MS = 250
 const MIN_LOOKUP_SIZE = 20
 
 /**
- * Adds the claims of jobs that have a slot already, in queues whose limits count jobs (docs/adr/0058). They must not wait
+ * Adds the claims of jobs that have a slot already, in queues whose limits count jobs (ADR 58). They must not wait
  * behind other jobs, or for the limits that stop those. So they have their own index and waits, and every second claim.
  */
 export function withSlotClaims(claimer: ProbingClaimer, options: SlotClaimsOptions): SlotClaimer {

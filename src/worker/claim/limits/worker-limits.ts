@@ -14,7 +14,7 @@ import { createSlotSharing } from './slot-sharing.ts'
 import type { SlotSharing } from './slot-sharing.ts'
 import type { WorkerEnv } from '../../part.ts'
 
-/** The parts of a worker that deal with limits for all workers (docs/adr/0035). */
+/** The parts of a worker that deal with limits for all workers (ADR 35). */
 export interface WorkerLimits {
   readonly queues: LimitedQueues
   readonly publisher: KindPublisher

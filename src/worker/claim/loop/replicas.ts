@@ -9,7 +9,7 @@ import type { CheckDelay } from './wakeup.ts'
 import type { Shared } from '../../worker-context.ts'
 
 /**
- * Keeps replicas from sending one claim per worker for each job (docs/adr/0028). Replicas are workers with the same
+ * Keeps replicas from sending one claim per worker for each job (ADR 28). Replicas are workers with the same
  * queues and kinds. Each of them ranks all by a hash of the notification. The first one claims at once, and the
  * others only check within a second whether a job is left.
  *

@@ -12,7 +12,7 @@ export const NO_CLAIM = 0
 /**
  * All jobs of a claim in one row, as a few long strings that the client splits. With a row of
  * eleven columns for each job, most of them always the same, the client needs twice as long
- * (docs/adr/0013). Each string is null if no job was due.
+ * (ADR 13). Each string is null if no job was due.
  *
  * `ids` and `due` have one order, and `body_ids`, `created` and `payloads` another, so that the server need
  * not join them.

@@ -107,7 +107,7 @@ export const probesOfRanges = (ranges: string): string =>
 export const PROBES: string = probesDueBy('$due_before')
 
 // Skips rows that another claim is taking, as their xmax shows: trying to lock such a row costs as
-// much as locking a free one (docs/adr/0019). A wrong guess does no harm, because of "skip locked".
+// much as locking a free one (ADR 19). A wrong guess does no harm, because of "skip locked".
 // Both comparisons are bounded, because an xmax may also be the number of a multixact, and that
 // must not hide its row for long.
 const UNTOUCHED = `

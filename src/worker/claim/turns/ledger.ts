@@ -1,7 +1,7 @@
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
- * What the groups of a tier have used, as in start-time fair queueing (docs/adr/0059). Virtual time is measured in cost.
+ * What the groups of a tier have used, as in start-time fair queueing (ADR 59). Virtual time is measured in cost.
  * A group's tag is the virtual time of its next turn. It outlasts the group's jobs, so a break sheds no debt. It is
  * never before the present, so a break earns no credit.
  */

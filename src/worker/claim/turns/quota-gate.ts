@@ -13,7 +13,7 @@ import type { QuotaUse } from './quota-statements.ts'
 
 /**
  * An expensive job overdraws the bucket of its queue, which blocks all groups. So it waits if it has the turn only because
- * cheaper groups are full for a moment (docs/adr/0059). The whole queue waits with it, or else groups with more debt or a
+ * cheaper groups are full for a moment (ADR 59). The whole queue waits with it, or else groups with more debt or a
  * lower priority would overtake it.
  */
 export interface QuotaGate {
