@@ -179,6 +179,18 @@ test('a server clock that was set back is a finding', { tags: ['slow'] }, async 
 })
 
 test.skipIf(pgBouncerVersion() === undefined)(
+  'behind a pooler that loses prepared statements, the cure changes no option of Millrace',
+  async () => {
+    await using pooler = await startPgBouncer(url, { mode: 'transaction' })
+    const { findings } = await diagnose(pooler.url)
+    const { message, cure } = findings.find(({ code }) => code === 'transaction-pooler') ?? {}
+    // Newer versions of PgBouncer keep them by default.
+    expect(cure?.includes('max_prepared_statements')).toBe(message?.includes('statements are lost'))
+    expect(cure).not.toContain('prepare: false')
+  },
+)
+
+test.skipIf(pgBouncerVersion() === undefined)(
   'behind a pooler in transaction mode it says what is lost, and the other checks work',
   { tags: ['slow'] },
   async () => {

@@ -169,13 +169,16 @@ const LEFTOVER_STATEMENTS: Query = {
   isUnprepared: true,
 }
 
+const KEEP_STATEMENTS =
+  'Let the pooler keep prepared statements (max_prepared_statements, from PgBouncer 1.21). Millrace works without them, but your own postgres.js or Bun client must turn them off.'
+
 function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Finding {
   const lost = [
     'notifications do not arrive, so a job starts up to a second late, and mill.listen fails',
     ...(keepsSettings ? [] : ['settings are dropped']),
     ...(keepsStatements ? [] : ['prepared statements are lost']),
   ]
-  const prepare = keepsStatements ? '' : ' Behind this pooler, pass prepare: false.'
+  const prepare = keepsStatements ? '' : ` ${KEEP_STATEMENTS}`
   return createFinding('warning', 'transaction-pooler', {
     message: `the connection goes through a pooler in transaction mode: ${lost.join('; ')}.`,
     cure: `${USE_LISTEN_URL} Clients that only enqueue need neither.${prepare} ${POLL_TRADE_OFF}`,
