@@ -6,7 +6,7 @@ import { warningsInto } from '../support/warnings.ts'
 
 const [signUp, welcome] = [defineJob('sign-up'), defineJob('welcome')]
 
-test("the embedded test client warns about a server's transaction, but not about its own", async () => {
+test("the embedded test client refuses a server's transaction, but not its own", async () => {
   const warnings: string[] = []
   await using mill = await testMill({ logger: warningsInto(warnings) })
   await mill.enqueue(signUp)
@@ -20,10 +20,8 @@ test("the embedded test client warns about a server's transaction, but not about
 
   await using t = await setup()
   await t.sql.query('begin')
-  mill.in(t.sql)
-  mill.in(t.sql)
+  expect(() => mill.in(t.sql)).toThrow('testMill({ database })')
   await t.sql.query('rollback')
-  expect(warnings).toEqual([expect.stringContaining('testMill({ database })')])
 })
 
 test(

@@ -16,12 +16,12 @@ interface Selected {
   /** The texts of their points. */
   readonly tried: readonly string[]
   readonly skippedPoints: number
-  /** Undefined: sampling has left out no case, or the caller has asked for it. */
-  readonly skipNotice: string | undefined
 }
 
 const NEEDS_SERVER =
   'the faults race and sql-error need a server. Pass the URL from `await crashDatabase(url)` as the option database.'
+const SAMPLING =
+  "If all rounds of its loops, and all jobs of a kind, take the same path through your code, pass points: 'sampled'."
 
 export function readSelection(options: CrashTestOptions): Selection {
   const { only, points, limit = 200, database } = options
@@ -55,7 +55,7 @@ export function selectCases(all: readonly Point[], selection: Selection): Select
     )
 
   function sample(): readonly Point[] {
-    if (only !== undefined || points === 'all') return all
+    if (only !== undefined || points !== 'sampled') return all
     const loops = sampleLoops(all)
     return casesAt(loops).length <= limit ? loops : sampleSites(all)
   }
@@ -73,18 +73,17 @@ export function selectCases(all: readonly Point[], selection: Selection): Select
       'the scenario has no such case. Remove the option to run all cases.',
     )
   if (cases.length > limit) {
-    const rule = `the scenario has ${cases.length} cases. Split it, or pass a higher limit.`
+    const sampling = points === 'sampled' ? '' : ` ${SAMPLING}`
+    const rule = `the scenario has ${cases.length} cases. Split it, or pass a higher limit.${sampling}`
     throw new InvalidOptionError('limit', limit, rule)
   }
   const ids = new Set(casesAt(all).map(({ pointId }) => pointId))
   const candidates = all.filter(({ id }) => ids.has(id))
-  const skipped = candidates.filter((point) => !sampled.has(point))
-  const notice = `crashTest skipped ${skipped.length} of ${candidates.length} points, because they look like repetitions. The first is ${skipped[0]?.text}.`
+
   return {
     cases,
     tried: candidates.filter((point) => sampled.has(point)).map(({ text }) => text),
-    skippedPoints: skipped.length,
-    skipNotice: skipped.length > 0 && points === undefined ? notice : undefined,
+    skippedPoints: candidates.filter((point) => !sampled.has(point)).length,
   }
 }
 

@@ -36,12 +36,18 @@ async function fourJobs(mill: CrashMill): Promise<void> {
 }
 
 describe('sampling', () => {
-  test("it says what it skips, and points: 'all' finds the bug there", async () => {
-    await check(fourJobs, { faults: ['error'] })
-    expect(server.warnings).toEqual([expect.stringMatching(/skipped 2 of 8 points.*points: 'all'/)])
-    await expect(check(fourJobs, { faults: ['error'], points: 'all' })).rejects.toMatchObject({
+  test('by default, a bug in the third of four jobs is found', async () => {
+    await expect(check(fourJobs, { faults: ['error'] })).rejects.toMatchObject({
       caseId: 'error:mail/fake/6',
     })
+  })
+
+  test('above the limit, the error names sampling, which reports what it skips', async () => {
+    const options = { faults: ['error'], limit: 7 } as const
+    await expect(check(fourJobs, options)).rejects.toThrow(/8 cases.*points: 'sampled'/)
+    const report = await check(fourJobs, { ...options, points: 'sampled' })
+    expect(report).toEqual({ cases: 6, skippedPoints: 2 })
+    expect(server.warnings).toEqual([])
   })
 
   test('statements that differ only in their literals count as a loop', SLOW, async () => {
@@ -50,7 +56,7 @@ describe('sampling', () => {
       for (const value of ['1', "'a'", '2', "'b'"])
         await server.pool.query(`update notes set text=${value} where true`)
     })
-    expect(await check(scenario)).toMatchObject({ skippedPoints: 2 })
+    expect(await check(scenario, { points: 'sampled' })).toMatchObject({ skippedPoints: 2 })
   })
 
   test('above the limit, steps with the same function count as a loop', SLOW, async () => {
