@@ -23,7 +23,7 @@ export const handlers = defineHandlers().handle(bill, async ({ order }, run) => 
   const response = await fetch('https://mail.example/send', { method: 'POST', headers, body: 'invoice' })
   if (!response.ok) throw new Error('not sent')
 })`
-const TEST = snippet('testing.md', '// invoice.test.ts').replace('60_000', '240_000')
+const TEST = snippet('crash-tests.md', '// invoice.test.ts').replace('60_000', '240_000')
 
 let project: Project
 let server: ScramServer
@@ -32,7 +32,7 @@ beforeAll(async () => {
   project = await installProject('msw')
   symlinkSync(installed('vitest'), join(project.folder, 'node_modules/vitest'))
   project.write('vitest.config.js', "export default { test: { setupFiles: ['./setup.ts'] } }")
-  project.write('setup.ts', snippet('testing.md', '// setup.ts'))
+  project.write('setup.ts', snippet('crash-tests.md', '// setup.ts'))
   server = await startScramServer()
   await migrateApplication(server.url, 'create table invoices (id int primary key)')
 })
@@ -45,7 +45,7 @@ test('the setup files and the test of the guide compile', async () => {
   symlinkSync(installed('@types/pg'), join(project.folder, '../node_modules/@types/pg'))
   project.write('app.ts', APP)
   project.write('invoice.test.ts', TEST)
-  project.write('parallel.ts', snippet('testing.md', 'VITEST_POOL_ID'))
+  project.write('parallel.ts', snippet('crash-tests.md', 'VITEST_POOL_ID'))
   const flags = '--noEmit --strict --skipLibCheck --module nodenext --types node'
   expect(await project.run(`"${installed('.bin/tsc')}" ${flags} *.ts`)).toBe('')
 })

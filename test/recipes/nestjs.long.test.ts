@@ -91,13 +91,13 @@ describe('Nest 11', () => {
     const spec =
       CLS_APPLICATION.replace(', retry: { failures: 1 }', '') +
       CLS_RESET +
-      snippet('testing.md', 'findHandlers').replace(' MILL,', '').replace('60_000', '240_000')
+      snippet('crash-tests.md', 'findHandlers').replace(' MILL,', '').replace('60_000', '240_000')
     project.write('crash/right.spec.ts', spec)
     project.write(
       'crash/wrong.spec.ts',
       spec.replace('run.transaction(this.txHost, ', 'this.txHost.withTransaction('),
     )
-    project.write('crash/setup.js', asJestSetup(snippet('testing.md', '// setup.ts')))
+    project.write('crash/setup.js', asJestSetup(snippet('crash-tests.md', '// setup.ts')))
     project.write(
       'crash/package.json',
       '{ "jest": { "transform": {}, "setupFiles": ["./setup.js"] } }',

@@ -200,7 +200,7 @@ test.each([
     await migrateApplication(server.url, 'create table orders (id int primary key)')
     const folder = `parallel-${runner}-${extension}`
     const write = (name: string, text: string) => app.write(join(folder, name), text)
-    const setup = snippet('testing.md', 'VITEST_POOL_ID')
+    const setup = snippet('crash-tests.md', 'VITEST_POOL_ID')
       .replace('!)', ')')
       .replace('env.VITEST_POOL_ID', workerId)
     const setupFile = write(`setup.${extension}`, extension === 'cjs' ? asJestSetup(setup) : setup)

@@ -46,8 +46,8 @@ const SELF_TESTED: readonly Location[] = [
   ['docs/guide/multi-tenant-applications.md', '.deliver(webhooks'],
 ]
 
-// The blocks of this page are tests themselves.
-const TESTING_GUIDE = 'docs/guide/testing.md'
+// The blocks of these pages are tests themselves.
+const TESTING_PAGES = new Set(['docs/guide/testing.md', 'docs/guide/crash-tests.md'])
 
 /** A page that quotes an example has the same handler, which needs only one scenario. */
 function handlerOf({ code }: Source): string {
@@ -74,7 +74,7 @@ test('each handler of the manual, the examples and the doc comments has a scenar
     ...filesIn('examples'),
     ...filesIn('src'),
   ]
-    .filter((path) => path !== TESTING_GUIDE && !path.endsWith('.test.ts'))
+    .filter((path) => !TESTING_PAGES.has(path) && !path.endsWith('.test.ts'))
     .flatMap(sourcesIn)
     .filter((source) => HANDLER_CODE.test(source.code) && !tested.has(handlerOf(source)))
   expect(linesOf(untested)).toEqual(linesOf(EXEMPTIONS.map(([at]) => findSource(at))))

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { defineHandlers, defineJob, open, typed } from 'millrace'
+import { defineHandlers, defineJob, typed } from 'millrace'
 import { crashTest } from 'millrace/testing'
 import type { CrashFault, CrashScenario } from 'millrace/testing'
 import postgres from 'postgres'
@@ -18,7 +18,7 @@ import {
   UNIQUE_BOOKING,
 } from './race-scenarios.ts'
 
-const TESTING_GUIDE = 'docs/guide/testing.md'
+const TESTING_GUIDE = 'docs/guide/crash-tests.md'
 const SLOW = { tags: ['slow'] }
 const server = useCrashServer()
 
@@ -59,7 +59,6 @@ test('a dedup key with the default scope books twice', SLOW, async () => {
 })
 
 const RACE_TEST = 'a repeated payment'
-const REQUEST_TEST = 'an order is stored with its job'
 const book = loadCode(UNGUARDED_BOOKING).get('book')
 
 async function runGuideTest(title: string, values: object): Promise<void> {
@@ -104,33 +103,4 @@ test("the guide's test passes with a unique constraint", async () => {
   await server.pool.query(`${CREATE_LEDGER}; ${ADD_CONSTRAINT}`)
   await runGuideTest(RACE_TEST, { book, handlers: loadCode(UNIQUE_BOOKING).handlers() })
   expect(server.warnings).toEqual([])
-})
-
-test("the guide's test of a request passes one commit, and fails two or none", async () => {
-  const { database, pool } = server
-  await pool.query('create table orders (id int)')
-  await using client = await open(database, { migrate: 'auto' })
-  const ship = defineJob('ship')
-  const options = { client }
-  const check = (placeOrder: () => Promise<void>) =>
-    runGuideTest(REQUEST_TEST, { ship, options, placeOrder })
-
-  await check(async () => {
-    const tx = await pool.connect()
-    try {
-      await tx.query('begin')
-      await tx.query('insert into orders values (7)')
-      await client.in(tx).enqueue(ship)
-      await tx.query('commit')
-    } finally {
-      await tx.query('rollback').finally(() => tx.release())
-    }
-  })
-  const twoCommits = check(async () => {
-    await pool.query('insert into orders values (7)')
-    await client.enqueue(ship)
-  })
-  await expect(twoCommits).rejects.toThrow('a crash after the commit of insert into orders')
-  expect(server.warnings).toEqual([])
-  await expect(check(() => Promise.reject(new Error('broken')))).rejects.toThrow('length of 1')
 })

@@ -47,7 +47,11 @@ const EXEMPTIONS: Readonly<Record<string, readonly Location[]>> = {
 }
 
 // The blocks of these pages are tests themselves.
-const TESTING_PAGES = new Set(['docs/guide/testing.md', 'docs/reference/testing.md'])
+const TESTING_PAGES = new Set([
+  'docs/guide/testing.md',
+  'docs/guide/crash-tests.md',
+  'docs/reference/testing.md',
+])
 
 const lineOf = ({ path, line }: Source): string => `${path}:${line}`
 
