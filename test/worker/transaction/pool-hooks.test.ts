@@ -47,7 +47,11 @@ test('the hooks of a pool run once, in its order, for run.transaction and consum
     async onConnect(client) {
       await append(client, 'onConnect')
     },
-    verify: (client, done) => void append(client, 'verify').then(() => done()),
+    // oxlint-disable-next-line typescript/no-misused-promises -- the pool waits for `done`
+    async verify(client, done) {
+      await append(client, 'verify')
+      done()
+    },
   })
   await using t = await setup({ database: pool })
   pool.on('connect', (client) => void append(client, 'listener'))
