@@ -21,10 +21,8 @@ export function supportPage(): string {
     ["The application's own PGlite", versionIn(libraries.dependencies, '@electric-sql/pglite')],
     ['Node', own.engines?.['node']],
     ['node-postgres', versionsOf('pg')],
-    [
-      'postgres.js',
-      versionsOf('postgres').replace(', ', `, ${versionIn(own.devDependencies, 'postgres-3')}, `),
-    ],
+    ['postgres.js', versionsOf('postgres')],
+    ['postgres.js 3', versionIn(own.devDependencies, 'postgres-3')],
     ["Bun's `SQL`", versionIn(libraries.optionalDependencies, '@oven/bun-linux-x64')],
     ...Object.entries(LIBRARIES).map(([title, name]) => [
       title,

@@ -9,9 +9,6 @@ import { writeControlProject, writeCurrentProject } from './projects.ts'
 import { createReport } from './report.ts'
 import { runTests } from './run-tests.ts'
 
-// Vite has set it to `development` to load this program, and Vitest would keep that.
-process.env['NODE_ENV'] = 'test'
-
 try {
   process.exitCode = await main()
 } catch (error) {
