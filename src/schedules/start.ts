@@ -105,21 +105,41 @@ function afterNewPattern(
 }
 
 /**
- * A time that is due still gets a job, as it would have if a worker had been quicker. If the new pattern has matched since,
- * its latest match stands in for that time, so that `catchUp` finds no others from before the change.
+ * Keeps one job for a schedule that is due when its pattern changes, as if a worker had fired it just before. Workers create a
+ * job for `next`, even if the new pattern does not match that time.
+ *
+ * For example, a daily schedule has been due since 13:00, and changes at 16:30:
+ * - To daily at 20:00. The job is for 13:00.
+ * - To hourly. The job is for 16:00, because from 13:00, `catchUp` could also create jobs for 14:00 and 15:00.
  */
 function withDueTime(
   times: Times,
   { settings, row, now }: { settings: ScheduleSettings; row: ScheduleRow; now: number },
 ): Times {
-  const { next_fire_at: oldest } = row
-  if (oldest === null || !isDue(row, now) || (times.next ?? Infinity) <= now) return times
-  const until = Math.min(now, settings.endAt ?? now)
-  const due = Math.max(oldest, boundaryUntil(timingOf(row), until, oldest) ?? oldest)
-  const { localStart } = times
-  const timing =
-    settings.timing.type === 'months' ? { ...settings.timing, localStart } : settings.timing
-  return { ...times, next: Math.max(due, boundaryUntil(timing, until, due) ?? due) }
+  const dueSince = isDue(row, now) ? row.next_fire_at : null
+  const isStillDue = times.next !== null && times.next <= now
+  if (dueSince === null || isStillDue) return times
+
+  const { timing, endAt } = settings
+  const newTiming = timing.type === 'months' ? { ...timing, localStart: times.localStart } : timing
+  const until = Math.min(now, endAt ?? now)
+  const lastDue = lastDueTime(row, dueSince, until)
+  return { ...times, next: lastBoundaryBetween(newTiming, lastDue, until) }
+}
+
+/** After an outage, several times of the stored pattern are due. */
+function lastDueTime(row: ScheduleRow, dueSince: number, until: number): number {
+  try {
+    return lastBoundaryBetween(timingOf(row), dueSince, until)
+  } catch {
+    // This release cannot read the pattern, or this machine lacks the zone. The registration repairs that, so it must not fail.
+    return dueSince
+  }
+}
+
+/** Returns `from` if there is no later boundary. A fixed interval counts from it. */
+function lastBoundaryBetween(timing: Timing, from: number, until: number): number {
+  return Math.max(from, boundaryUntil(timing, until, from) ?? from)
 }
 
 const patternOf = (timing: Timing): string | number =>

@@ -137,3 +137,31 @@ test.each([
     expect(await boundariesOf(t.mill, 's')).toEqual(hours.map((hour) => NOON + hour * HOUR))
   },
 )
+
+test.each([
+  ['paused', {}, true],
+  ['ended before that time', { endAt: new Date(NOON + HOUR / 2) }, false],
+] as const)(
+  'a new pattern keeps no due time of a schedule that is %s',
+  async (_title, end, isPaused) => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', daily)
+    t.clock.leap(4.5 * HOUR)
+    if (isPaused) await t.mill.schedules.pause('s')
+    await t.mill.schedule('s', { ...daily, ...end, cron: '0 20 * * *' })
+    await t.mill.schedules.resume('s')
+    expect(await nextOf(t.mill, 's')).toBe(isPaused ? NOON + 8 * HOUR : undefined)
+  },
+)
+
+test.each([`cron = 'of a later release'`, `timezone = 'Mars/Base'`])(
+  'a new pattern repairs a due schedule that has %s',
+  async (unreadable) => {
+    await using t = await manualSetup()
+    await t.mill.schedule('s', daily)
+    await t.sql.query(`update schedules set ${unreadable}`)
+    t.clock.leap(4.5 * HOUR)
+    await t.mill.schedule('s', { ...daily, cron: '0 20 * * *' })
+    expect(await nextOf(t.mill, 's')).toBe(NOON + HOUR)
+  },
+)
