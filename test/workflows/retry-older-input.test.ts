@@ -66,3 +66,42 @@ test.each(['its id', 'force', 'a merge function'])(
     expect(await mill.written()).toContain('a1')
   },
 )
+
+test.each(['step', 'child'] as const)(
+  'a %s with an older input is still skipped after the newer job has been deleted',
+  async (form) => {
+    await using mill = await afterOutage(form)
+    await mill.jobs.remove({ state: 'completed' })
+    const { blocked } = await mill.jobs.retry({ state: 'dead' })
+    expect(blocked).toContainEqual({ id: mill.id, reason: 'older-input' })
+    expect(await mill.written()).toEqual(['a2', 'b1'])
+  },
+)
+
+test.each([
+  [false, ['globex', 'acme']],
+  [true, ['globex']],
+])(
+  'with acrossGroups: %s, a retry after the job of another group leaves %j shipped',
+  async (acrossGroups, expected) => {
+    await using mill = await testMill({ database: await poolOfFile() })
+    const order = defineJob('order', {
+      input: typed<string>(),
+      group: (tenant) => tenant,
+      dedup: { key: 'order 7', scope: 'live', acrossGroups },
+    })
+    const shipped: string[] = []
+    const handlers = defineHandlers().handle(order, async (tenant, run) => {
+      await run.step('charge', () => null)
+      if (tenant === 'acme' && run.number === 1) throw new GiveUp('down')
+      shipped.push(tenant)
+    })
+    for (const tenant of ['acme', 'globex']) {
+      await mill.enqueue(order, tenant)
+      await mill.drain(handlers)
+    }
+    await mill.jobs.retry({ state: 'dead' })
+    await mill.drain(handlers)
+    expect(shipped).toEqual(expected)
+  },
+)
