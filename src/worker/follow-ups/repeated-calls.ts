@@ -1,4 +1,3 @@
-import { append } from '../../core/maps.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { beforeAddedGroup, identityOf } from './call-identity.ts'
 import type { CallIdentity } from './call-identity.ts'
@@ -75,7 +74,7 @@ function keysInLoops(
  * of the list, so this removes it from `repeats`.
  */
 function keepEqualItems(calls: readonly Call[], repeats: Map<Call, Call>): void {
-  for (const ofKind of groupBy(calls.filter(isUnnamed), ({ kind }) => kind).values()) {
+  for (const ofKind of Map.groupBy(calls.filter(isUnnamed), ({ kind }) => kind).values()) {
     const first = ofKind.findIndex((call) => !repeats.has(call))
     const last = ofKind.findLastIndex((call) => !repeats.has(call))
     for (const call of ofKind.slice(first, last)) {
@@ -146,7 +145,9 @@ function findRepeats<C>(
   let rest = later
   for (const rule of rules) {
     const unrepeated = earlier.filter((call) => !repeats.has(call)).toReversed()
-    const byKey = groupBy(unrepeated, (call) => rule(call, false))
+    const byKey = Map.groupBy(unrepeated, (call) => rule(call, false))
+    // Calls to which the rule does not apply must not match each other.
+    byKey.delete(undefined)
     rest = rest.filter((repeat) => {
       const call = byKey.get(rule(repeat, true))?.pop()
       if (call !== undefined) repeats.set(call, repeat)
@@ -164,17 +165,4 @@ function ifUnnamed<C extends CallIdentity>(rule: Rule<C>, side: 'earlier' | 'lat
 
 function isUnnamed({ name }: CallIdentity): boolean {
   return name === undefined
-}
-
-/** Omits the calls without a key. */
-function groupBy<C>(
-  calls: readonly C[],
-  keyOf: (call: C) => string | undefined,
-): Map<string | undefined, C[]> {
-  const groups = new Map<string | undefined, C[]>()
-  for (const call of calls) {
-    const key = keyOf(call)
-    if (key !== undefined) append(groups, key, call)
-  }
-  return groups
 }
