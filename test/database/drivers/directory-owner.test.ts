@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { PGlite } from '@electric-sql/pglite'
+import { buildSync } from 'esbuild'
 import { defineJob, open } from 'millrace'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { lockDirectory } from '../../../src/database/drivers/pglite/directory-lock.ts'
@@ -13,6 +14,9 @@ import { until } from '../../support/until.ts'
 
 const SLOW = { tags: ['slow'] }
 const IN_USE = 'has this embedded database open'
+const ON_ALPINE = `
+  const { existsSync } = fs
+  fs.existsSync = (path) => path === '/etc/alpine-release' || existsSync(path)`
 const mail = defineJob('mail')
 
 let root: string
@@ -143,12 +147,30 @@ test.each([
 
 test('another container is refused on Alpine', async () => {
   const { release } = await lockDirectory(directory)
-  const output = openElsewhere(`
-    const { existsSync } = fs
-    fs.existsSync = (path) => path === '/etc/alpine-release' || existsSync(path)
+  const output = openElsewhere(`${ON_ALPINE}
     os.hostname = () => 'other-host'`)
   release()
   expect(output).toContain(`${IN_USE}, and only one can. Stop it`)
+})
+
+test('a bundle takes the kernel lock on Alpine, although pnpm hides the addon from it', () => {
+  const project = join(import.meta.dirname, '../../..')
+  mkdirSync(join(root, 'node_modules'))
+  symlinkSync(project, join(root, 'node_modules/millrace'))
+  buildSync({
+    entryPoints: [join(project, 'src/database/drivers/pglite/kernel-lock.ts')],
+    outfile: join(root, 'bundle.mjs'),
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    logLevel: 'error',
+  })
+  const code = `${ON_ALPINE}
+    import('./bundle.mjs').then(async ({ takeKernelLock }) => {
+      console.log((await takeKernelLock('lock')).state, (await takeKernelLock('lock')).state)
+    })`
+  const { stdout } = spawnSync(process.execPath, ['-e', code], { cwd: root, encoding: 'utf8' })
+  expect(stdout).toBe('held busy\n')
 })
 
 test('a second open() in one process names a hot reload as the likely cause', async () => {
