@@ -88,7 +88,7 @@ export function retry(
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const isById = isIds(which) || which?.id !== undefined
   const planOptions = { from, force, isFiltered: !isIds(which), skipsOlder: !isById && !force }
-  const summary = createSummary(from)
+  const summary = createSummary(planOptions, context)
   const kinds = new Set<string>()
   const change: Change = {
     states: ['dead', 'cancelled'],
@@ -143,14 +143,17 @@ interface Summary {
   resultOf(changed: ChangedStep, isComplete: boolean): RetryResult
 }
 
-function createSummary(from: string | undefined): Summary {
+function createSummary(
+  { from, skipsOlder }: { readonly from: string | undefined; readonly skipsOlder: boolean },
+  { warn }: BulkContext,
+): Summary {
   const repeated = new Map<string, KindStep>()
   const afterFailure = new Map<string, KindStep>()
   const otherNames = new Set<string>()
   const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ row: { job_id: id, kind }, steps, plan, blockedBy }) {
+    add({ row: { job_id: id, kind, has_newer_job }, steps, plan, blockedBy }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
@@ -164,6 +167,10 @@ function createSummary(from: string | undefined): Summary {
       }
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
+      if (has_newer_job && skipsOlder) {
+        const detail = `a bulk retry includes a workflow of kind "${kind}" whose key has a newer job, so it may overwrite or repeat that job's work.`
+        warn(detail, { code: 'retry-of-older-workflow', kind, id })
+      }
     },
     resultOf(changed, isComplete) {
       if (isComplete && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])

@@ -51,6 +51,37 @@ export const CLIENT_CASES: readonly Case[] = [
     right: [2, 2],
   })),
   {
+    code: 'retry-of-older-workflow',
+    title: 'a document that was updated after an outage',
+    advice: 'by id',
+    program: onTestMill(async (mill, isRewritten) => {
+      const index = defineJob('index', {
+        input: typed<[string, number]>(),
+        dedup: { key: ([key]) => key, scope: 'pending' },
+        merge: 'keep',
+        retry: { failures: 1 },
+      })
+      const stored: Record<string, number> = {}
+      let isDown = true
+      const handlers = defineHandlers().handle(index, async ([key, revision], run) => {
+        await run.step('embed', () => null)
+        failIf(isDown)
+        stored[key] = revision
+      })
+      await mill.enqueue(index, ['a', 1])
+      const needed = await mill.enqueue(index, ['b', 1])
+      await mill.drain(handlers)
+      isDown = false
+      await mill.enqueue(index, ['a', 2])
+      await mill.drain(handlers)
+      await mill.jobs.retry(isRewritten ? needed.id : { state: 'dead' })
+      await mill.drain(handlers)
+      return stored
+    }),
+    wrong: { a: 1, b: 1 },
+    right: { a: 2, b: 1 },
+  },
+  {
     code: 'expires-before-due',
     title: 'a delayed job',
     advice: 'Pass a later Date',
