@@ -1,7 +1,7 @@
 /**
- * The type of `JSON.parse(JSON.stringify(value))` for a value of type `T`. A `bigint`, `Map` or
- * `Set` remains in the type, so that a definition with one does not compile: a `bigint` cannot be
- * serialised, and the others would lose their content.
+ * The type of `JSON.parse(JSON.stringify(value))` for a value of type `T`. A `bigint`, `Map`,
+ * `Set`, `ArrayBuffer` or typed array remains in the type, so that a definition with one does not compile:
+ * a `bigint` cannot be serialised, and the others would not come back as they are.
  *
  * @example
  * ```ts
@@ -31,7 +31,8 @@ type Omitted = symbol | ((...values: never[]) => unknown)
 type Unwritable =
   | ReadonlyMap<unknown, unknown>
   | ReadonlySet<unknown>
-  | Uint8Array
+  | ArrayBufferLike
+  | ArrayBufferView
   | RegExp
   | PromiseLike<unknown>
 

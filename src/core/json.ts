@@ -139,8 +139,11 @@ type Path = UnencodableError['segments']
 /** Gets each part of a value after its `toJSON`, except finite numbers, and returns what to store. */
 export type PartCheck = (part: unknown, path: () => Path, holder: unknown) => unknown
 
+// `JSON.stringify` writes these as `{}`.
+const EMPTY_IN_JSON = new Set(['Map', 'Set', 'ArrayBuffer', 'SharedArrayBuffer', 'DataView'])
+
 export const refuseCollections: PartCheck = (part, path) => {
-  if (!isObject(part) || !['Map', 'Set'].includes(tagOf(part))) return part
+  if (!isObject(part) || !EMPTY_IN_JSON.has(tagOf(part))) return part
   throw asRefusal('unstorable-value', new UnencodableError(path(), reasonFor(part)))
 }
 

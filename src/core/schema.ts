@@ -138,7 +138,7 @@ export function encodeFor(
   return text
 }
 
-/** The JSON text of a value that is declared with `jsonOf`. Throws `UnencodableError`, also for a `Map` or `Set`. */
+/** The JSON text of a value that is declared with `jsonOf`. Throws `UnencodableError`, also for a `Map`, `Set` or `ArrayBuffer`. */
 export function encodeJsonOf(value: unknown, report: LossReport | undefined): string {
   const text = stringifyJson(value, refuseCollections)
   if (report !== undefined && text.includes(BYTES_START)) reportLosses(value, report, true)

@@ -100,8 +100,21 @@ test('what JSON.stringify cannot write, or writes empty, does not compile', () =
   defineJob('a', { input: jsonOf<{ tags: Set<string> }>() })
   // @ts-expect-error it would be empty
   defineJob('a', { input: jsonOf<Map<string, Date>[]>() })
+  // @ts-expect-error it would be empty
+  defineJob('a', { input: jsonOf<{ file: ArrayBuffer }>() })
+  // @ts-expect-error it would be empty
+  defineJob('a', { result: jsonOf<SharedArrayBuffer>() })
+  // @ts-expect-error it would be empty
+  defineJob('a', { input: jsonOf<DataView>() })
+  // @ts-expect-error it would have no length
+  defineJob('a', { input: jsonOf<{ embedding: Float32Array }>() })
   // @ts-expect-error typed still takes no Date
   defineJob('a', { input: typed<{ at: Date }>() })
+})
+
+test('a file that may be a string compiles, and so do fields that are named like those of bytes', () => {
+  defineJob('a', { input: jsonOf<{ file: string | Uint8Array | ArrayBuffer | Buffer }>() })
+  defineJob('a', { input: jsonOf<{ byteLength: number; byteOffset: number; at: Date }>() })
 })
 
 test('StoredInputOf differs from InputOf only with jsonOf, and generic code can treat it as the input', () => {

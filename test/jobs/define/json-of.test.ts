@@ -58,6 +58,8 @@ const nested = (depth: number): unknown => JSON.parse('['.repeat(depth) + ']'.re
 test.each<readonly [string, unknown]>([
   ['items.1.id: JSON has no bigint', { items: [at, { id: 1n }] }],
   ['prices: a Map would be stored empty', { at, prices: new Map([['tea', 300]]) }],
+  ['file: JSON has no bytes', { file: new ArrayBuffer(2) }],
+  ['file: JSON has no bytes', { file: new DataView(new ArrayBuffer(2)) }],
   ['0.tags: a Set would be stored empty', [{ toJSON: () => ({ tags: new Set() }) }]],
   ['self.0: it contains itself', cycle],
   ['nested deeper than 1000', nested(1_001)],
