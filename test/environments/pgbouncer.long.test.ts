@@ -135,7 +135,7 @@ test.skipIf(version === undefined)(
     )
     await until(() => warnings.length > 0)
     await worker.stop()
-    expect(warnings).toEqual([expect.stringMatching(/found by polling.*wake: 'poll'/)])
+    expect(warnings).toEqual([expect.stringMatching(/listenUrl.*found by polling\.$/)])
   },
 )
 

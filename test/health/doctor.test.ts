@@ -198,7 +198,8 @@ test.skipIf(pgBouncerVersion() === undefined)(
     const diagnosis = await diagnose(pooler.url)
     expect(diagnosis.findings).toMatchObject([{ code: 'transaction-pooler', level: 'warning' }])
     expect(diagnosis.findings[0]?.message).toContain('notifications do not arrive')
-    expect(diagnosis.findings[0]?.cure).toContain("wake: 'poll'")
+    expect(diagnosis.findings[0]?.cure).toContain('listenUrl')
+    expect(diagnosis.findings[0]?.cure).not.toContain('wake')
     expect(diagnosis.skipped).toEqual([])
     expect(await leftoverStatements(pooler.url)).toEqual([])
     await using sessions = await startPgBouncer(url, { mode: 'session' })
@@ -228,7 +229,8 @@ test('notifications that do not arrive are a finding', { tags: ['slow'] }, async
   await using proxy = await proxyTo(url)
   proxy.freeze('millrace listen')
   const finding = await expectFinding('no-notifications', runDoctor({}, {}, proxy.url))
-  expect(finding.cure).toContain("wake: 'poll'")
+  expect(finding.cure).toContain('listenUrl')
+  expect(finding.cure).not.toContain('wake')
 })
 
 test('a notification queue that fills up is a finding', { tags: ['slow'] }, async () => {

@@ -349,15 +349,10 @@ export class NotListeningError extends Error {
 
   constructor(hasListenUrl = false) {
     const advice = hasListenUrl ? WRONG_LISTEN_URL : BEHIND_POOLER
-    const optOut = hasListenUrl ? '' : ` ${POLL_TRADE_OFF}`
-    super(`${advice} Jobs are found by polling.${optOut}`)
+    super(`${advice} Jobs are found by polling.`)
     this.advice = advice
   }
 }
-
-/** A pooler still forwards the notifications that a client sends, so the option changes more than the warning. */
-export const POLL_TRADE_OFF =
-  "Use wake: 'poll' only if every worker polls: it also stops this client from announcing its jobs, so workers that listen find them up to 30 seconds late."
 
 const BEHIND_POOLER =
   'LISTEN succeeds here but nothing arrives, as behind a pooler in transaction mode. Connect directly to the server, or pass its URL as listenUrl (--listen-url).'

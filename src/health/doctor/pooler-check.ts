@@ -9,7 +9,6 @@ import type {
 } from '../../database/database.ts'
 import { directoryLockOf } from '../../database/drivers/pglite/pglite.ts'
 import { quoted } from '../../database/namespace.ts'
-import { POLL_TRADE_OFF } from '../../database/notifier/notifier.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
 import { createFinding } from './check.ts'
@@ -97,7 +96,7 @@ async function checkNotifications(context: CheckContext): Promise<CheckResult> {
   }
   return noNotifications(
     `a notification that one connection sent did not reach another one within ${NOTIFICATION_TIMEOUT_MS / 1_000} s.`,
-    `${USE_LISTEN_URL} Or accept it: workers poll automatically. ${POLL_TRADE_OFF}`,
+    `${USE_LISTEN_URL} Or accept it: workers poll automatically.`,
   )
 }
 
@@ -181,7 +180,7 @@ function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Findin
   const prepare = keepsStatements ? '' : ` ${KEEP_STATEMENTS}`
   return createFinding('warning', 'transaction-pooler', {
     message: `the connection goes through a pooler in transaction mode: ${lost.join('; ')}.`,
-    cure: `${USE_LISTEN_URL} Clients that only enqueue need neither.${prepare} ${POLL_TRADE_OFF}`,
+    cure: `${USE_LISTEN_URL} Clients that only enqueue need neither.${prepare}`,
   })
 }
 

@@ -117,7 +117,7 @@ test('a connection that delivers no notifications never counts as listening, and
   expect(fixture.notifier.isListening).toBe(false)
   expect(fixture.notifier.problem).toBeInstanceOf(NotListeningError)
   expect(fixture.hints).toEqual([])
-  expect(warnings).toEqual([expect.stringContaining('found by polling')])
+  expect(warnings).toEqual([expect.stringMatching(/listenUrl.*found by polling\.$/)])
   // Each attempt leaves a LISTEN on a connection that others use, so attempts become rare.
   expect(waits.at(0)).toBeLessThan(1_000)
   expect(waits.at(-1)).toBeGreaterThanOrEqual(600_000)
