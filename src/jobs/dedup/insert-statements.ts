@@ -113,14 +113,11 @@ where (select sent from hints) is not null
 returning id`,
 )
 
-// A second job with the same key, because `merge` decided `independent`. Its id is its `sibling`,
-// as with a job that is retried, so the unique index allows it.
-export const insertIndependentJobs: Statement<KeyedInsertParams, InsertedRow> = statement(
-  'place_independent',
-  `
+// A second job with the same key. Its id is its `sibling`, as with a job that is retried, so the unique index allows it.
+const insertSibling = (insertBody: string): string => `
 with ${KEYED},
 body as (
-  ${INSERT_KEYED_BODY}
+  ${insertBody}
   order by id
   on conflict (id) do nothing
   returning id
@@ -135,5 +132,19 @@ queued as (
 ${hintsOf('queued')}
 select body.id
 from body
-where (select sent from hints) is not null`,
+where (select sent from hints) is not null`
+
+// For `merge: 'independent'`, whose jobs have no order.
+export const insertIndependentJobs: Statement<KeyedInsertParams, InsertedRow> = statement(
+  'place_independent',
+  insertSibling(INSERT_KEYED_BODY),
+)
+
+// For a merge function that returned `'independent'`. These jobs take turns, so they need an `input_at`: their `created_at` is the
+// time of the call, which can precede the `input_at` of an earlier job of the same call.
+export const insertInTurn: Statement<KeyedInsertParams, InsertedRow> = statement(
+  'place_in_turn',
+  insertSibling(`insert into millrace.jobs (${BODY_COLUMNS}, dedup_key, input_at)
+  select ${BODY_VALUES}, ${nextInputTime('x')}
+  from x`),
 )

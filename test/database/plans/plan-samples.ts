@@ -35,6 +35,7 @@ import {
 } from '../../../src/jobs/dedup/key-statements.ts'
 import {
   insertIndependentJobs,
+  insertInTurn,
   insertKeyedJobs,
 } from '../../../src/jobs/dedup/insert-statements.ts'
 import { releaseReruns, releaseRerunsOf } from '../../../src/jobs/dedup/rerun-statements.ts'
@@ -265,6 +266,7 @@ export const SAMPLES: readonly PlanSample[] = [
     'journal_asked',
   ]),
   hot(insertIndependentJobs, { asks: keyedRequests, ...requestTimes }, []),
+  hot(insertInTurn, { asks: keyedRequests, ...requestTimes }, []),
   hot(lookUpKeys, { asks: keyed(100), with_groups: true, now }, [
     ...KEY_LOOKUP,
     'jobs_inputs',

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import { poolOfFile } from '../../support/file-database.ts'
@@ -63,6 +63,27 @@ test('jobs that a merge function keeps apart take turns, the oldest first', asyn
   await using t = await manualSetup()
   const kind = defineJob('save', { input, dedup: 'k', merge: () => 'independent' })
   for (const n of [1, 2, 3]) await t.mill.enqueue(kind, n)
+  expect(await completeAll(t, kind)).toEqual([[1], [2], [3]])
+})
+
+test('they keep the order of one enqueueMany, although time passes during the call', async () => {
+  await using t = await manualSetup()
+  const kind = defineJob('save', { input, dedup: 'k', merge: () => 'independent' })
+  await t.sql.query('begin')
+  // The call has its time before its first statement.
+  const query = t.sql.query.bind(t.sql)
+  vi.spyOn(t.sql, 'query').mockImplementation((...args) => (t.clock.advance(1), query(...args)))
+  await t.mill.in(t.sql).enqueueMany(kind, [1, 2, 3, 4])
+  await t.sql.query('commit')
+  expect(await completeAll(t, kind)).toEqual([[1], [2], [3], [4]])
+})
+
+test('they keep their order behind a job that ended in the same millisecond', async () => {
+  await using t = await manualSetup()
+  const kind = defineJob('save', { input, dedup: 'k', merge: () => 'independent' })
+  await t.mill.enqueue(kind, 0)
+  await completeAll(t, kind)
+  await Promise.all([1, 2, 3].map((n) => t.mill.enqueue(kind, n)))
   expect(await completeAll(t, kind)).toEqual([[1], [2], [3]])
 })
 
