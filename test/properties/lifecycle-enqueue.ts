@@ -124,13 +124,19 @@ function fold(model: Model, job: PendingJob, newJob: NewJob): void {
   job.queue = newJob.queue
   job.leaseMs = newJob.leaseMs
   job.priority = Math.min(job.priority, newJob.priority)
-  const due = dueTogether(model, job, newJob)
+  const expires =
+    status.expires === null || incoming === null ? null : Math.max(status.expires, incoming)
+  const keepsBackoff =
+    newJob.kind === 'folds' &&
+    decisionOf(newJob.v) === 'merge' &&
+    (status.reason === 'retry' || status.reason === 'recover') &&
+    (expires === null || status.due < expires)
+  const due = keepsBackoff ? status.due : dueTogether(model, job, newJob)
   job.status = {
     ...status,
     due,
     reason: status.reason === 'rerun' && due !== status.due ? null : status.reason,
-    expires:
-      status.expires === null || incoming === null ? null : Math.max(status.expires, incoming),
+    expires,
   }
 }
 

@@ -39,7 +39,7 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  *
  * defineJob('recount', {
  *   input: typed<{ shop: string; since: number }>(),
- *   dedup: { key: ({ shop }) => shop, keepBackoff: true },
+ *   dedup: ({ shop }) => shop,
  *   // Unlike a list of changes, this input does not grow during an outage.
  *   merge: (existing, incoming) => ({
  *     input: { ...incoming.input, since: Math.min(existing.input.since, incoming.input.since) },

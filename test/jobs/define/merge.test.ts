@@ -26,14 +26,14 @@ describe('a new job that merges with one that failed once', () => {
     expect(await t.mill.jobs.get(id)).toMatchObject({ run: 1, createdAt: new Date(NOON) })
   })
 
-  test('a merge: input and carry as the function returned them, the failures stay', async () => {
+  test('a merge: input and carry as the function returned them, the failures and the backoff stay', async () => {
     await using t = await manualSetup()
     const id = await failedOnce(t)
     expect(await t.mill.enqueue(added, { n: 2 })).toMatchObject({ id, outcome: 'merged' })
-    expect(await waiting(t)).toMatchObject([{ n: 3, carry: { runs: 11 }, failures: 1, due: 0 }])
+    expect(await waiting(t)).toMatchObject([{ n: 3, carry: { runs: 11 }, failures: 1, due: 3_600 }])
     const again = await t.mill.enqueue(added, { n: 2 }, { delay: '5s' })
     expect(again).toMatchObject({ id, outcome: 'merged' })
-    expect(await waiting(t)).toMatchObject([{ n: 5, carry: { runs: 21 }, due: 0 }])
+    expect(await waiting(t)).toMatchObject([{ n: 5, carry: { runs: 21 }, due: 3_600 }])
   })
 
   test('keep: nothing changes', async () => {

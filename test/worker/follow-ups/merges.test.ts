@@ -22,7 +22,7 @@ test.each([
   const decisions = [...merges]
   const merging = defineJob('campaign', {
     carry: { next: 0 },
-    dedup: 'key',
+    dedup: { key: 'key', keepBackoff: false },
     merge(existing, incoming) {
       const decision = decisions.shift()
       if (decision === 'replace') return 'replace'
