@@ -160,7 +160,9 @@ class DefaultMigrations implements Migrations {
     )
       throw new InvalidOptionError('partitions', partitions, 'it must be an integer from 1 to 256.')
     const session = await this.#connected()
+    const engine = await this.#engine
     const migrated = await migrateUp(session, this.#namespace, {
+      connect: engine && (() => engine.connect(MIGRATION_SESSION)),
       late: coerceBoolean(options.late),
       isEmbedded: await this.#isEmbedded(),
       onWait,

@@ -52,6 +52,7 @@ export async function startCheck(
     await withSession(engine, MIGRATION_SESSION.timeoutMs, (session) =>
       migrateUp(session, namespace, {
         isEmbedded: engine.driver === 'pglite',
+        connect: () => engine.connect(MIGRATION_SESSION),
         onWait: ({ message, ...facts }) => notice({ origin, level: 'info', message, facts }),
       }),
     )

@@ -21,7 +21,10 @@ export function createSession(wire: Wire, options: WireSessionOptions): Session 
   return new WireSession(wire, options)
 }
 
-export interface WireSessionOptions extends Pick<Session, 'defaultIsolation' | 'roles'> {
+export interface WireSessionOptions extends Pick<
+  Session,
+  'defaultIsolation' | 'roles' | 'isPooled'
+> {
   readonly runExclusive: RunExclusive
   readonly timeoutMs: number
   /** The statement that begins a transaction. Default: READ COMMITTED. */
@@ -46,6 +49,7 @@ const PIN = 'set local enable_seqscan = off'
 class WireSession implements Session, WatchedSession {
   readonly defaultIsolation: Session['defaultIsolation']
   readonly roles: Session['roles']
+  readonly isPooled: Session['isPooled']
   readonly #wire: Wire
   readonly #runExclusive: RunExclusive
   readonly #timeoutMs: number
@@ -63,6 +67,7 @@ class WireSession implements Session, WatchedSession {
   constructor(wire: Wire, options: WireSessionOptions) {
     this.defaultIsolation = options.defaultIsolation
     this.roles = options.roles
+    this.isPooled = options.isPooled
     this.#wire = wire
     this.#runExclusive = options.runExclusive
     this.#timeoutMs = options.timeoutMs

@@ -28,6 +28,13 @@ export const lockIndexes: Statement<{ key: string }, { is_locked: boolean }> = s
   `select pg_try_advisory_lock($key::bigint) as is_locked`,
 )
 
+// The same lock behind a pooler, which would keep a session's lock on a connection that others use next.
+export const lockIndexesInTransaction: Statement<{ key: string }, { is_locked: boolean }> =
+  statement(
+    'lock_indexes_in_transaction',
+    `select pg_try_advisory_xact_lock($key::bigint) as is_locked`,
+  )
+
 export const unlockIndexes: Statement<{ key: string }, { is_unlocked: boolean }> = statement(
   'unlock_indexes',
   `select pg_advisory_unlock($key::bigint) as is_unlocked`,

@@ -2,10 +2,9 @@ import { DatabaseError, MigrationError } from '../../errors.ts'
 import type { Session, TransactionSession } from '../database.ts'
 import { currentTimestamp } from '../connections/clock-sample.ts'
 import type { WaitOptions } from './migration-lock.ts'
-import { lockKey } from './migration-lock.ts'
 import type { NewIndex } from './migration-plan.ts'
 import { blockersText, findSnapshots, pidsOf } from './migration-wait.ts'
-import { indexStates, lockIndexes, unlockIndexes } from './migration-statements.ts'
+import { indexStates } from './migration-statements.ts'
 import type { IndexState } from './migration-statements.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
@@ -25,23 +24,18 @@ export interface IndexBuild extends WaitOptions {
 
 const ACTIVE_TRANSACTION = '25001'
 
-/** The indexes to build before the migration. Null: another process is building them. */
+/** The indexes to build before the migration. */
 export async function indexesToBuild(
   transaction: TransactionSession,
   namespace: Namespace,
   indexes: readonly NewIndex[],
-): Promise<readonly NewIndex[] | null> {
+): Promise<readonly NewIndex[]> {
   const states = await statesOf(transaction, namespace, indexes)
   // Dropping an invalid index in the migration would block readers too, whatever the size of the table.
-  const missing = states.filter((state) => (state.is_large || state.is_there) && !state.is_valid)
-  if (missing.length === 0) return []
-  // Another number than the lock that the processes take turns with.
-  const key = lockKey('indexes', namespace)
-  const [row] = await transaction.query(bind(lockIndexes, { key }, namespace))
-  return row?.['is_locked'] === true ? missing : null
+  return states.filter((state) => (state.is_large || state.is_there) && !state.is_valid)
 }
 
-/** Releases the lock that `indexesToBuild` took. */
+/** The caller holds the lock of `index-lock.ts`. */
 export async function buildIndexes(
   session: Session,
   namespace: Namespace,
@@ -75,9 +69,6 @@ export async function buildIndexes(
     if (error.sqlstate === ACTIVE_TRANSACTION) return
     const why = `${error.message} This happened while building its indexes concurrently. Run it again to continue.`
     throw new MigrationError(migration, why, { cause: error })
-  } finally {
-    if (!session.isLost)
-      await session.query(bind(unlockIndexes, { key: lockKey('indexes', namespace) }, namespace))
   }
 }
 
