@@ -232,7 +232,13 @@ test.skipIf(pgBouncerVersion() === undefined)(
 )
 
 async function assertGuards(site: string, user: User): Promise<void> {
-  const invalid = [{ email: 'nowhere' }, { name: '' }, { name: 'a\0' }, { timezone: 'Mars/Base' }]
+  const invalid = [
+    { email: 'nowhere' },
+    { name: '' },
+    { name: 'a\0' },
+    { timezone: 'Mars/Base' },
+    { timezone: 'PST' },
+  ]
   for (const fields of invalid) expect((await postSignup(site, 'bob', fields)).status).toBe(400)
   expect((await postSignup(site, 'bob', { email: user.email.toUpperCase() })).status).toBe(409)
   expect(await pay(site, user, 'another secret')).toBe(401)

@@ -102,6 +102,8 @@ async function readJson<T>(c: Context, schema: z.ZodType<T>) {
 }
 
 function isTimezone(timeZone: string) {
+  // `Intl` accepts abbreviations such as BST, but a schedule rejects them as ambiguous.
+  if (timeZone.length === 3 && timeZone !== 'UTC') return false
   try {
     return Boolean(new Intl.DateTimeFormat('en', { timeZone }))
   } catch {

@@ -5,12 +5,14 @@ import {
   has,
   hasTwoSteps,
   hasWorked,
+  invalidJob,
   pairsOf,
   runsOf,
   skipsDiscarded,
   splitAtRestart,
   wasDiscarded,
 } from '../history.ts'
+import { REPLACING } from './keys.ts'
 import type { History, ObservedJob, ObservedRun, Rule } from '../history.ts'
 import { eventItem, followUpItems, ITEMS, LAST_ITEM } from '../kinds.ts'
 import type { Trial } from '../kinds.ts'
@@ -150,7 +152,9 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
         const isDiscarded = skipsDiscarded(history, parent.id, 2)
         if (isDiscarded && isRetried)
           yield `${child.id} was retried, although its parent had discarded its call`
-        if (!isDiscarded && !isRetried) yield `the counted child ${child.id} was not retried`
+        const isSkipped = retry.skipped > 0 && hasNewerInput(history, parent.id)
+        if (!isDiscarded && !isRetried && !isSkipped)
+          yield `the counted child ${child.id} was not retried`
       } else if (hasContinued(runsOf(history, parent.id))) {
         if (isRetried) yield `${child.id} was retried, although its parent had caught its failure`
         else if (retry.skipped === 0) yield `${child.id} was skipped without a report`
@@ -213,5 +217,15 @@ function hasContinued(runs: readonly ObservedRun[]): boolean {
     (run) =>
       has(run, 'caught', 'gathered') &&
       only(run.facts, 'step-recorded').some(({ item }) => item >= LAST_ITEM - 1),
+  )
+}
+
+/** Whether a later job has replaced the input of this one's key. The job of an invalid input has no run that shows its key. */
+function hasNewerInput(history: History, id: string): boolean {
+  if (!REPLACING.has(history.trial.dedup)) return false
+  const own = runsOf(history, id).at(-1)
+  return (
+    invalidJob(history) !== undefined ||
+    history.runs.some(({ key, revision }) => key === own?.key && revision > own.revision)
   )
 }

@@ -16,7 +16,7 @@ import type { History, ObservedJob, Rule } from '../history.ts'
 import { BACKOFF_MS, isRetriedById, PROVIDER_ERROR } from '../kinds.ts'
 import { only } from '../log.ts'
 
-const REPLACING = new Set(['replace', 'debounce', 'live', 'rerun'])
+export const REPLACING: ReadonlySet<string> = new Set(['replace', 'debounce', 'live', 'rerun'])
 
 /** Which inputs of a key run, and in which order. */
 export const KEY_RULES: Readonly<Record<string, Rule>> = {
