@@ -266,7 +266,7 @@ export const SAMPLES: readonly PlanSample[] = [
     'journal_asked',
   ]),
   hot(insertIndependentJobs, { asks: keyedRequests, ...requestTimes }, []),
-  hot(insertInTurn, { asks: keyedRequests, ...requestTimes }, []),
+  hot(insertInTurn, { asks: keyedRequests, ...requestTimes }, ['jobs_inputs']),
   hot(lookUpKeys, { asks: keyed(100), with_groups: true, now }, [
     ...KEY_LOOKUP,
     'jobs_inputs',
