@@ -14,6 +14,7 @@ const merged = defineJob('merged', {
   merge: (existing, incoming) => ({ input: existing.input + incoming.input }),
 })
 const independent = defineJob('independent', { input, dedup: key, merge: 'independent' })
+const inTurn = defineJob('in turn', { input, dedup: key, merge: () => 'independent' })
 const rerun = defineJob('rerun', { input, dedup: { key, scope: 'live', rerun: true } })
 const kept = defineJob('kept', {
   input,
@@ -43,7 +44,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
   async 'single keyed enqueues'({ mill, advance }) {
     await mill.enqueue(keyed, 1, { expires: '1s' })
     await advance(2_000)
-    for (const kind of [keyed, merged, independent, throttled, recorded, debounced]) {
+    for (const kind of [keyed, merged, independent, inTurn, throttled, recorded, debounced]) {
       await mill.enqueue(kind, 1)
       await mill.enqueue(kind, 1)
     }
