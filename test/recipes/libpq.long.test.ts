@@ -35,7 +35,7 @@ describe.skipIf(!hasProgram('psql'))('crashTest with libpq and a password login'
         await mill.assertNoLeaks()
         expect(await runSql(server.url, 'select cents from ledger')).toEqual([{ cents: 500 }])
       },
-      { database, timeout: '1m' },
+      { database, faults: ['crash'], timeout: '1m' },
     )
   }
 

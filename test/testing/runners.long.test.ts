@@ -121,7 +121,8 @@ const COMMANDS = {
   vitest: [
     join(installed('vitest'), 'vitest.mjs'),
     'run',
-    '--reporter=json',
+    '--reporter=default',
+    '--no-color',
     '--testTimeout=60000',
   ],
   jest: [join(runners, 'node_modules/jest/bin/jest.js'), '--json'],
@@ -145,7 +146,7 @@ test.each([
     const flags = name === 'jest.test.mjs' ? ['--experimental-vm-modules'] : []
     const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], name]
     const out = run('node', args, { cwd: app.folder, env })
-    expect(out).toMatch(/"numPassedTests":7,|^# pass 7$/m)
+    expect(out).toMatch(/"numPassedTests":7,|Tests +7 passed|^# pass 7$/m)
   },
 )
 
@@ -224,7 +225,7 @@ test.each([
       env: { TEST_DATABASE_URL: server.url },
     })
 
-    expect(out).toMatch(/"numPassedTests":8,|^# pass 8$/m)
+    expect(out).toMatch(/"numPassedTests":8,|Tests +8 passed|^# pass 8$/m)
     expect(
       await runSql(server.url, "select from pg_database where datname ~ '^app_'"),
     ).toHaveLength(2)
