@@ -30,16 +30,13 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
         items.push(...(page?.items ?? []))
         cursor = page?.next ?? null
       }
-      return { items, next: cursor }
+      return { newest: journal, items, next: cursor }
     },
   })
-  const newest = journal.items
-  // Until they are loaded again, older pages may have entries that are among the newest.
-  const known = new Set(newest.map(entryKey))
-  const entries = [
-    ...newest.map((entry) => withLastRun(entry, job)),
-    ...(older?.items ?? []).filter((entry) => !known.has(entryKey(entry))),
-  ]
+  // Older pages continue only the page whose cursor they started from. That page stays until they are loaded again.
+  const newest = older === null || older.newest.next === journal.next ? journal : older.newest
+  const entries = [...newest.items.map((entry) => withLastRun(entry, job)), ...(older?.items ?? [])]
+  const keys = entryKeys(entries)
   const next = older === null ? journal.next : older.next
   const opened = entries.findIndex((entry) => entry.error !== null)
 
@@ -50,12 +47,7 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
       {isWorkflow ? null : <RunStrip job={job} journal={{ ...journal, items: entries, next }} />}
       <ol class="log">
         {entries.map((entry, at) => (
-          <Entry
-            key={entryKey(entry)}
-            entry={entry}
-            isOpen={at === opened}
-            isWorkflow={isWorkflow}
-          />
+          <Entry key={keys[at]} entry={entry} isOpen={at === opened} isWorkflow={isWorkflow} />
         ))}
         {next === null ? (
           <li>
@@ -89,8 +81,15 @@ function withLastRun(
   return { ...entry, startedAt, worker, durationMs: Date.parse(finishedAt) - Date.parse(startedAt) }
 }
 
-function entryKey({ at, outcome, run }: EntryResponse): string {
-  return `${at} ${outcome} ${run}`
+/** Entries have no id, and several can have the same time, outcome and run. */
+function entryKeys(entries: readonly EntryResponse[]): readonly string[] {
+  const counts = new Map<string, number>()
+  return entries.map(({ at, outcome, run }) => {
+    const key = `${at} ${outcome} ${run}`
+    const count = counts.get(key) ?? 0
+    counts.set(key, count + 1)
+    return `${key} ${count}`
+  })
 }
 
 interface EntryProps {

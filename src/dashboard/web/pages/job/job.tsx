@@ -234,8 +234,8 @@ function Signals({ signals }: Pick<JobPageResponse, 'signals'>): VNode | null {
     <section>
       <h2>Latest signals</h2>
       <ol class="log" aria-label="Signals">
-        {signals.toReversed().map(({ name, sentAt, isRead }) => (
-          <li key={`${sentAt} ${name}`}>
+        {signals.toReversed().map(({ name, sentAt, isRead }, at) => (
+          <li key={at}>
             {isRead ? <Glyph name="completed" /> : <Glyph name="warn" tone="retrying" />}
             <div class="what">
               <bdi class="b">{name}</bdi>{' '}
