@@ -52,7 +52,7 @@ test('a group of failures is retried in batches, continues after Stop, and each 
     await route.continue()
   })
   await page.getByRole('dialog').getByRole('button', { name: 'Retry 5,000 jobs' }).click()
-  await page.getByText(/^2,500 jobs were retried/).waitFor()
+  await page.getByText(/^2,500 jobs changed so far/).waitFor()
   await page.getByRole('button', { name: 'Stop' }).click()
   held.open()
   await page.getByRole('button', { name: 'Continue' }).click()

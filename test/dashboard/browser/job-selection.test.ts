@@ -3,6 +3,7 @@ import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
+import { until } from '../../support/until.ts'
 import { useBrowser } from './fixture.ts'
 import type { OpenDashboard } from './fixture.ts'
 import { charge, fail, orders } from './shop.ts'
@@ -225,6 +226,28 @@ test('a job that has moved to the state of another selected job is not deleted',
   await page.getByText(/^\d jobs? (was|were) deleted\./).waitFor()
   expect(await storedIds(mill)).toEqual([dead])
   await page.getByText('1 job had changed in the meantime').waitFor()
+})
+
+test('a bulk action shows its progress, and a result only after the last response', async () => {
+  const { page } = await selectMixed()
+  await button(page, 'Delete').click()
+  await button(page, 'Delete 2 jobs').waitFor()
+  using first = gate()
+  using second = gate()
+  const requests = [first, second]
+  await page.route('**/api/jobs/remove', async (route) => {
+    await requests.shift()?.enter('remove')
+    await route.continue().catch(() => undefined)
+  })
+  const status = page.getByRole('dialog').getByRole('status').first()
+  await button(page, 'Delete 2 jobs').click()
+  await button(page, 'Stop').waitFor()
+  expect(await status.innerText()).toBe('Starting…')
+  first.open()
+  await until(() => second.now === 1)
+  await expect.poll(() => status.innerText()).toMatch(/^1 job changed so far\./)
+  second.open()
+  await expect.poll(() => status.innerText()).toBe('2 jobs were deleted.')
 })
 
 test('a mixed selection cancels only the jobs that it showed as waiting, and Undo restores them', async () => {

@@ -14,7 +14,7 @@ import {
   requestFields,
   runningText,
 } from './bulk-fields.tsx'
-import { leftOutText, reorderText, resultText, VERBS } from './bulk-verbs.ts'
+import { leftOutText, progressText, reorderText, resultText, VERBS } from './bulk-verbs.ts'
 import type { Bulk } from './bulk-verbs.ts'
 import { showDialog } from './dialog-host.tsx'
 import { Dialog } from './dialog.tsx'
@@ -104,11 +104,9 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
           <progress value={done.matched} max={count?.matched ?? 1} aria-label="Done" />
         ) : null}
         <p role="status">
-          {isStarted ? describe(done, phase === 'finished') : null}
-          {phase === 'running' && done.next !== null
-            ? ` Keep this page open until all ${formatNumber(count?.matched ?? 0)} are done.`
-            : null}
-          {phase === 'stopped' ? ' Stopped before the end.' : null}
+          {phase === 'running' ? progressText(done, count?.matched ?? 0) : null}
+          {phase === 'stopped' ? `${describe(done, false)} Stopped before the end.` : null}
+          {phase === 'finished' ? describe(done, true) : null}
           {count === null || isStarted ? null : leftOutText(bulk, count)}
           {count === null && isOffered ? countingText(counting) : null}
         </p>

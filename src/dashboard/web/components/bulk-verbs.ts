@@ -1,6 +1,7 @@
 import { formatNumber } from '../../../core/numbers.ts'
 import { pluralize } from '../format/numbers.ts'
 import type { JobStatus } from '../format/states.ts'
+import { NO_PROGRESS } from '../store/run-batches.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
 import type { JobsFilter, RetryRequest } from '../../api-types/requests.ts'
 
@@ -86,6 +87,12 @@ export function reorderText(verb: BulkVerb, { reorders, matched }: BulkProgress)
   if (verb === 'Retry') return `${subject} ${isOne ? 'It' : 'They'} ${late}.`
   const retried = verb === 'Cancel' ? ` After Undo or Retry, ${it} will arrive out of order.` : ''
   return `${subject} Later messages of ${its} key go ahead without ${isOne ? 'it' : 'them'}.${retried}`
+}
+
+/** While a request is open, more jobs may have changed than the responses say, so this must not read as a result. */
+export function progressText(done: BulkProgress, total: number): string {
+  if (done === NO_PROGRESS) return 'Starting…'
+  return `${pluralize(done.applied, 'job')} changed so far. Keep this page open until all ${formatNumber(total)} are done.`
 }
 
 interface ResultOptions {
