@@ -2,6 +2,7 @@ import axe from 'axe-core'
 import { defineJob } from 'millrace'
 import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
+import { gate } from '../../support/gate.ts'
 import { findProblems } from './every-page.ts'
 import { useBrowser } from './fixture.ts'
 import type { OpenDashboard, ShowOptions } from './fixture.ts'
@@ -62,6 +63,19 @@ test('a read-only viewer chooses a range, a queue and a kind, which a reload kee
   await shows(throughput, 'Completed 30')
 })
 
+test('the overview does not say "No jobs yet" before it has read the older counts', async () => {
+  const { page } = await showCounts('/?last=7d', SHOP)
+  using response = gate()
+  await page.route('**/api/charts/kinds', async (route) => {
+    await response.enter('kinds')
+    await route.continue().catch(() => undefined)
+  })
+  await page.reload()
+  await page.locator('.live time').waitFor()
+  expect(await page.getByText('No jobs yet').count()).toBe(0)
+  await shows(chart(page, 'Throughput'), 'Completed 1,230')
+})
+
 test('the row of a kind links to its charts, with the backlog that a worker counted', async () => {
   const { page, mill, go } = await show({
     at: '/locks',
@@ -89,6 +103,7 @@ test('the keys and the pointer move a tooltip, whose values a screen reader gets
   const { page } = await showCounts('/?last=90d', SHOP)
   const slider = page.getByRole('slider', { name: 'Throughput' })
   const tooltip = slider.locator('.tooltip')
+  await slider.waitFor()
   await page.getByRole('button', { name: 'Show as tables' }).focus()
   await page.keyboard.press('Tab')
   await shows(tooltip, '00:00 – now')

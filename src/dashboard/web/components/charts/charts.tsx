@@ -20,9 +20,9 @@ const RANGE_TEXTS: Readonly<Record<TimeRange, string>> = {
   '90d': '90 days',
 }
 
-/** The queues and kinds that have or had jobs. */
-export function useChartKinds(): ChartKindsResponse['kinds'] {
-  return useQuery<ChartKindsResponse>('charts/kinds').data?.kinds ?? []
+/** The queues and kinds that have or had jobs. Null until they are read. */
+export function useChartKinds(): ChartKindsResponse['kinds'] | null {
+  return useQuery<ChartKindsResponse>('charts/kinds').data?.kinds ?? null
 }
 
 /**
@@ -39,7 +39,7 @@ export function Charts(props: { queue?: string }): VNode {
   const { data, error } = useQuery<ChartsResponse>(
     `charts?${new URLSearchParams(chosen).toString()}`,
   )
-  const known = useChartKinds()
+  const known = useChartKinds() ?? []
   const kindsOf = (name: string): readonly string[] =>
     known.filter((each) => name === '' || each.queue === name).map((each) => each.kind)
 
