@@ -8,6 +8,7 @@ const { show, onCleanup } = useBrowser()
 
 /** Presses Tab until the focus is on the control with this text, and then Enter. */
 async function press(page: Page, text: string): Promise<void> {
+  await page.getByText(text, { exact: true }).filter({ visible: true }).first().waitFor()
   const seen: string[] = []
   for (let at = 0; at < 100; at += 1) {
     await page.keyboard.press('Tab')
@@ -81,6 +82,35 @@ test('every other action works with Tab and Enter', async () => {
   await press(page, 'Release the lock')
   await page.getByText('The lock import was released.').waitFor()
   expect(await mill.locks.list()).toEqual([])
+})
+
+test('a new page takes the focus at once, and does not take it again', async () => {
+  const { page } = await show()
+  await page.getByText('No jobs yet').waitFor()
+  // The script moves the focus before the browser has painted the new page.
+  const focused = await page.evaluate(`(async () => {
+    const frame = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))
+    await new Promise((resolve) => {
+      new MutationObserver(resolve).observe(document.querySelector('main'), { childList: true })
+      location.hash = '#/locks'
+    })
+    const first = document.activeElement.tagName
+    document.querySelector('header input').focus()
+    await frame()
+    await frame()
+    return [first, document.activeElement.tagName]
+  })()`)
+  expect(focused).toEqual(['MAIN', 'INPUT'])
+})
+
+test('a page that a dialog has opened has the focus', async () => {
+  const { mill, page, go } = await show()
+  const { id } = await mill.enqueue(defineJob('report'))
+  await go(`/jobs/${id}`)
+  await press(page, 'Enqueue a copy')
+  await press(page, 'Enqueue')
+  await expect.poll(() => page.url()).not.toContain(id)
+  await expect.poll(() => page.evaluate('document.activeElement.tagName')).toBe('MAIN')
 })
 
 test('single-key shortcuts can be disabled', async () => {

@@ -53,10 +53,16 @@ export function App(): VNode {
   const main = useRef<HTMLElement>(null)
   const isFirst = useRef(true)
   const key = `${current.page}/${current.of ?? ''}`
+  // A page that was opened by a link starts at the top, also for screen readers.
+  useLayoutEffect(() => {
+    if (!isFirst.current) main.current?.focus({ preventScroll: true })
+  }, [key])
   useEffect(() => {
-    // A page that was opened by a link starts at the top, also for screen readers.
-    if (!isFirst.current) main.current?.focus()
-    if (!isFirst.current) scrollTo(0, 0)
+    if (!isFirst.current) {
+      // If a dialog has opened the page, the page could not take the focus until the dialog closed.
+      if (document.activeElement === document.body) main.current?.focus()
+      scrollTo(0, 0)
+    }
     isFirst.current = false
   }, [key])
   useEffect(() => {
