@@ -7,6 +7,8 @@ import { charge } from './shop.ts'
 
 const { show } = useBrowser()
 
+const HISTORY = 'section:has(> h2:text("History")) ol.log'
+
 interface LongHistory {
   readonly page: Page
   /** Writes the entries `from` to `to`, each with its number as the note. */
@@ -33,7 +35,7 @@ async function showLongHistory({ apartMs }: { apartMs: number }): Promise<LongHi
 }
 
 async function shownEntries(page: Page): Promise<number[]> {
-  const text = await page.locator('section:has(> h2:text("History")) ol.log').innerText()
+  const text = await page.locator(HISTORY).innerText()
   return [...text.matchAll(/entry (\d+)/g)].map(([, number]) => Number(number))
 }
 
@@ -48,7 +50,7 @@ test('entries of the same millisecond are all shown, once and in order', async (
   await expect.poll(() => shownEntries(page)).toEqual(downFrom(58))
 })
 
-test('the history has no gap while its older entries are loaded again', async () => {
+test('while older entries are loaded again, the newest are shown and the gap is marked', async () => {
   const { page, addEntries } = await showLongHistory({ apartMs: 1_000 })
   using response = gate()
   await page.route('**/api/jobs/*/journal?*', async (route) => {
@@ -57,7 +59,9 @@ test('the history has no gap while its older entries are loaded again', async ()
   })
   await addEntries(56, 58)
   await until(() => response.now > 0)
-  expect(await shownEntries(page)).toEqual(downFrom(55))
+  const history = page.locator(HISTORY)
+  expect(await history.innerText()).toMatch(/entry 58.*entry 9\s+Loading the entries in between…/s)
   response.open()
   await expect.poll(() => shownEntries(page)).toEqual(downFrom(58))
+  expect(await history.innerText()).not.toContain('Loading')
 })

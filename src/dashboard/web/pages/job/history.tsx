@@ -1,3 +1,4 @@
+import { Fragment } from 'preact'
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { EntryResponse, JobResponse, JobPageResponse } from '../../../api-types/jobs.ts'
@@ -30,12 +31,13 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
         items.push(...(page?.items ?? []))
         cursor = page?.next ?? null
       }
-      return { newest: journal, items, next: cursor }
+      return { from: journal.next, items, next: cursor }
     },
   })
-  // Older pages continue only the page whose cursor they started from. That page stays until they are loaded again.
-  const newest = older === null || older.newest.next === journal.next ? journal : older.newest
-  const entries = [...newest.items.map((entry) => withLastRun(entry, job)), ...(older?.items ?? [])]
+  const newest = journal.items.map((entry) => withLastRun(entry, job))
+  const entries = [...newest, ...(older?.items ?? [])]
+  // New entries push others off the first page. Those are missing until the older pages are loaded again.
+  const gapAt = older !== null && older.from !== journal.next ? newest.length : null
   const keys = entryKeys(entries)
   const next = older === null ? journal.next : older.next
   const opened = entries.findIndex((entry) => entry.error !== null)
@@ -47,7 +49,10 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
       {isWorkflow ? null : <RunStrip job={job} journal={{ ...journal, items: entries, next }} />}
       <ol class="log">
         {entries.map((entry, at) => (
-          <Entry key={keys[at]} entry={entry} isOpen={at === opened} isWorkflow={isWorkflow} />
+          <Fragment key={keys[at]}>
+            {at === gapAt ? <Gap /> : null}
+            <Entry entry={entry} isOpen={at === opened} isWorkflow={isWorkflow} />
+          </Fragment>
         ))}
         {next === null ? (
           <li>
@@ -90,6 +95,15 @@ function entryKeys(entries: readonly EntryResponse[]): readonly string[] {
     counts.set(key, count + 1)
     return `${key} ${count}`
   })
+}
+
+function Gap(): VNode {
+  return (
+    <li>
+      <Glyph name="due" />
+      <div class="dim">Loading the entries in between…</div>
+    </li>
+  )
 }
 
 interface EntryProps {
