@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
 import { until } from '../../support/until.ts'
 import { useBrowser } from './fixture.ts'
-import { charge } from './shop.ts'
+import { charge, fail } from './shop.ts'
 
 const { show } = useBrowser()
 
@@ -48,6 +48,18 @@ test('entries of the same millisecond are all shown, once and in order', async (
   expect(await shownEntries(page)).toEqual(downFrom(55))
   await addEntries(56, 58)
   await expect.poll(() => shownEntries(page)).toEqual(downFrom(58))
+})
+
+test('an error that the viewer has collapsed stays collapsed when a new entry moves it', async () => {
+  const { mill, page, go } = await show()
+  const { id } = await mill.enqueue(charge, { order: 'a', amount: 1 })
+  await fail(mill, 1, 'card declined')
+  await go(`/jobs/${id}`)
+  const error = page.locator(HISTORY).locator('details')
+  await error.locator('summary').click()
+  await mill.jobs.retry(id)
+  await page.locator(HISTORY).getByText('It was retried manually').waitFor()
+  expect(await error.getAttribute('open')).toBeNull()
 })
 
 test('while older entries are loaded again, the newest are shown and the gap is marked', async () => {

@@ -59,7 +59,7 @@ export function App(): VNode {
   }, [key])
   useEffect(() => {
     if (!isFirst.current) {
-      // If a dialog has opened the page, the page could not take the focus until the dialog closed.
+      // An open dialog blocks the focus above. By now, a dialog that opened this page has closed.
       if (document.activeElement === document.body) main.current?.focus()
       scrollTo(0, 0)
     }

@@ -1,4 +1,3 @@
-import { Fragment } from 'preact'
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { EntryResponse, JobResponse, JobPageResponse } from '../../../api-types/jobs.ts'
@@ -37,10 +36,17 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
   const newest = journal.items.map((entry) => withLastRun(entry, job))
   const entries = [...newest, ...(older?.items ?? [])]
   // New entries push others off the first page. Those are missing until the older pages are loaded again.
-  const gapAt = older !== null && older.from !== journal.next ? newest.length : null
-  const keys = entryKeys(entries)
+  const hasGap = older !== null && older.from !== journal.next
   const next = older === null ? journal.next : older.next
-  const opened = entries.findIndex((entry) => entry.error !== null)
+  const opened = entries.find((entry) => entry.error !== null)
+  const toRow = (entry: EntryResponse, at: number): VNode => (
+    <Entry
+      key={errorKey(entry) ?? at}
+      entry={entry}
+      isOpen={entry === opened}
+      isWorkflow={isWorkflow}
+    />
+  )
 
   return (
     <section>
@@ -48,12 +54,9 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
       {/* Next to waits of days, all runs of a workflow would be one dot. */}
       {isWorkflow ? null : <RunStrip job={job} journal={{ ...journal, items: entries, next }} />}
       <ol class="log">
-        {entries.map((entry, at) => (
-          <Fragment key={keys[at]}>
-            {at === gapAt ? <Gap /> : null}
-            <Entry entry={entry} isOpen={at === opened} isWorkflow={isWorkflow} />
-          </Fragment>
-        ))}
+        {newest.map(toRow)}
+        {hasGap ? <Gap /> : null}
+        {older?.items.map(toRow)}
         {next === null ? (
           <li>
             <Glyph name="due" />
@@ -86,15 +89,9 @@ function withLastRun(
   return { ...entry, startedAt, worker, durationMs: Date.parse(finishedAt) - Date.parse(startedAt) }
 }
 
-/** Entries have no id, and several can have the same time, outcome and run. */
-function entryKeys(entries: readonly EntryResponse[]): readonly string[] {
-  const counts = new Map<string, number>()
-  return entries.map(({ at, outcome, run }) => {
-    const key = `${at} ${outcome} ${run}`
-    const count = counts.get(key) ?? 0
-    counts.set(key, count + 1)
-    return `${key} ${count}`
-  })
+/** An expanded error must stay expanded when its row moves. Other entries have no state, and nothing that identifies them. */
+function errorKey({ at, outcome, run, error }: EntryResponse): string | null {
+  return error === null ? null : `${at} ${outcome} ${run}`
 }
 
 function Gap(): VNode {
