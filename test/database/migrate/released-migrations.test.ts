@@ -13,6 +13,7 @@ const RELEASES = [
   { release: '0.5.0', newest: 80, hash: 'c7a54dcdac2e122e' },
   { release: '0.6.0', newest: 83, hash: '47287683bc2d72a9' },
   { release: '0.7.0', newest: 86, hash: '0a71d51610b06a20' },
+  { release: '0.8.0', newest: 96, hash: '5e6ef7d2b0263fa4' },
 ]
 
 test.each(RELEASES)(
