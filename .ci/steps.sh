@@ -45,12 +45,12 @@ finish() {
 }
 
 print_times() {
-  awk -v unit="$(node scripts/workload.mjs)" -v total="$SECONDS" -v cores="$(getconf _NPROCESSORS_ONLN)" '
-    function row(name, seconds, cpu) { printf "%-14s %8d %8d %8d\n", name, seconds, cpu, cpu / unit }
-    BEGIN { printf "\n%-14s %8s %8s %8s\n", "step", "seconds", "CPU s", "units" }
+  awk -v total="$SECONDS" -v cores="$(getconf _NPROCESSORS_ONLN)" '
+    function row(name, seconds, cpu) { printf "%-14s %8d %8d\n", name, seconds, cpu }
+    BEGIN { printf "\n%-14s %8s %8s\n", "step", "seconds", "CPU s" }
     { row($1, $2, $3); sum += $3 }
     END {
       row("total", total, sum)
-      printf "One unit is %s CPU s here. The steps used %d %% of %d cores.\n\n", unit, 100 * sum / (total * cores + 1), cores
+      printf "The steps used %d %% of %d cores.\n\n", 100 * sum / (total * cores + 1), cores
     }' "$logs/.times"
 }
