@@ -1,6 +1,8 @@
 import type { Queryable, Row, Value } from '../database.ts'
 import { quoted } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
+import { createdTables } from '../migrate/migration-plan.ts'
+import { releasedMigrations } from '../migration-files.ts'
 import { expectedCatalogue, HISTORY } from '../verify/catalogue.ts'
 
 /** A table of Millrace, as the system catalogue describes it. */
@@ -41,7 +43,8 @@ export async function readOtherTables(
   queryable: Queryable,
   { schema, prefix }: Namespace,
 ): Promise<readonly string[]> {
-  const names = JSON.stringify([HISTORY, ...tableNames()].map((name) => prefix + name))
+  const ours = [HISTORY, ...createdTables(await releasedMigrations())]
+  const names = JSON.stringify(ours.map((name) => prefix + name))
   const rows = await runSql(queryable, OTHER_TABLES, [schema, names])
   return rows.map(({ name }) => String(name))
 }

@@ -8,12 +8,15 @@ import {
 } from '../verify/catalogue.ts'
 import type { ExpectedObject } from '../verify/catalogue.ts'
 import { ownersProblem } from '../verify/owners.ts'
-import type { Session } from '../database.ts'
+import type { Queryable, Session } from '../database.ts'
 import { quoted } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
 import { grantPendingCommits } from '../citus/commit-grants.ts'
 import { isDistributed } from '../citus/distributed/mark.ts'
-import { readHistory } from './migration-history.ts'
+import { releasedMigrations } from '../migration-files.ts'
+import { bind } from '../statement.ts'
+import { readHistory, versionOf } from './migration-history.ts'
+import { grantedPrivileges } from './repair-statements.ts'
 
 /** The privileges of the application's role on one object. */
 export interface Grant extends Omit<ExpectedObject, 'what'> {
@@ -53,13 +56,17 @@ export function expectedGrants(): readonly Grant[] {
 }
 
 /** The statements of `migrate grants`. They are idempotent. */
-export function grantStatements(namespace: Namespace, role: string): readonly string[] {
+export function grantStatements(
+  namespace: Namespace,
+  role: string,
+  grants: readonly Grant[] = expectedGrants(),
+): readonly string[] {
   const grantee = quoted(role)
   const schema = quoted(namespace.schema)
   const named = (name: string): string => `${schema}.${quoted(namespace.prefix + name)}`
   return [
     `grant usage on schema ${schema} to ${grantee}`,
-    ...expectedGrants().map(
+    ...grants.map(
       ({ what, name, privileges }) =>
         `grant ${privileges.join(', ')} on ${what} ${named(name)} to ${grantee}`,
     ),
@@ -72,13 +79,17 @@ export async function grantRole(
   namespace: Namespace,
   role: string,
 ): Promise<readonly string[]> {
-  const statements = grantStatements(namespace, role)
   try {
     return await session.transaction(async (transaction) => {
       const problem = await ownersProblem(transaction, namespace, role)
       if (problem !== undefined) throw new NotMigratedError(namespace.schema, [problem])
       const { hasCitus, canReadHistory } = await readCatalogue(transaction, namespace, [HISTORY])
-      if (hasCitus && canReadHistory && isDistributed(await readHistory(transaction, namespace))) {
+      const history = canReadHistory ? await readHistory(transaction, namespace) : []
+      // A later release may have dropped objects. Otherwise a missing one is an error.
+      const isAhead = versionOf(history) > versionOf(await releasedMigrations())
+      const grants = isAhead ? await existingGrants(transaction, namespace) : expectedGrants()
+      const statements = grantStatements(namespace, role, grants)
+      if (hasCitus && isDistributed(history)) {
         const { grantDistributed } = await import('../citus/distributed/distribute.ts')
         return grantDistributed(transaction, namespace, statements)
       }
@@ -94,6 +105,14 @@ export async function grantRole(
       `the server has no such role. Create it first: create role ${quoted(role)} login`,
     )
   }
+}
+
+async function existingGrants(session: Queryable, namespace: Namespace): Promise<readonly Grant[]> {
+  const { schema, prefix } = namespace
+  const grants = expectedGrants()
+  const params = { schema, prefix, objects: JSON.stringify(grants) }
+  const rows = await session.query(bind(grantedPrivileges, params, namespace))
+  return grants.filter((grant) => rows.some(({ name }) => name === grant.name))
 }
 
 const UNDEFINED_ROLE = '42704'

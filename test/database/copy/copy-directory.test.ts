@@ -2,10 +2,15 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
+import { readOtherTables } from '../../../src/database/copy/tables.ts'
 import { startPglite } from '../../../src/database/drivers/pglite/start-pglite.ts'
+import { migrateUp } from '../../../src/database/migrate/migrate.ts'
+import { releasedMigrations } from '../../../src/database/migration-files.ts'
+import { createNamespace } from '../../../src/database/namespace.ts'
 import { defineJob, defineOutbox, migrations, open, typed } from '../../../src/index.ts'
 import { millrace } from '../../support/command-line.ts'
 import { freshDatabase } from '../../support/database.ts'
+import { sessionOn } from '../../support/migrated.ts'
 import { createRole } from '../../support/roles.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
@@ -149,6 +154,16 @@ describe('a copy of an embedded directory', { tags: ['slow'], timeout: 120_000 }
     await expect(tables.copy({ from })).rejects.toThrow('it has rows in jobs, ready')
     await using mill = await open(from)
     expect((await mill.jobs.get(id))?.state).toBe('pending')
+  })
+
+  test("does not list a table that a pending migration drops as the application's", async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const namespace = createNamespace()
+    await migrateUp(session, namespace, { migrations: (await releasedMigrations()).slice(0, 96) })
+    await session.execute('create table millrace.notes as table millrace.legacy_limits')
+
+    expect(await readOtherTables(session, namespace)).toEqual(['millrace.notes'])
   })
 
   test('supports everything that the migrations create', async () => {

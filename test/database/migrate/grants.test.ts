@@ -6,6 +6,8 @@ import { createNamespace } from '../../../src/database/namespace.ts'
 import { requireTransaction } from '../../../src/database/drivers/borrowed/borrowed.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
+import { laterMigration, newestReleased, withLater } from '../../support/migrations.ts'
+import { createRole } from '../../support/roles.ts'
 import { runSql } from '../../support/sql.ts'
 
 test('a role that owns nothing can work after its grants, and cannot alter a table', async () => {
@@ -41,6 +43,26 @@ test('a role that owns nothing can work after its grants, and cannot alter a tab
   } finally {
     await runSql(database.url, `drop owned by ${named}; drop role ${named}`)
   }
+})
+
+test('objects that a later release has dropped are skipped, and other missing ones are an error', async () => {
+  await using database = await freshDatabase()
+  await using owner = await sessionOn(database.url)
+  await using app = await createRole(database, 'app')
+  const namespace = createNamespace()
+  await migrateUp(owner, namespace)
+  await owner.execute('drop table millrace.decisions; drop function millrace.forget_kind')
+  await expect(grantRole(owner, namespace, app.name)).rejects.toThrow(/decisions.* does not exist/)
+  expect(await app.privileges()).toEqual([])
+
+  const newest = await newestReleased()
+  const migrations = await withLater(laterMigration(newest + 1, 'select', newest))
+  await migrateUp(owner, namespace, { migrations })
+
+  expect(await grantRole(owner, namespace, app.name)).toEqual(
+    grantStatements(namespace, app.name).filter((sql) => !/"(?:decisions|forget_kind)/.test(sql)),
+  )
+  expect(await app.privileges()).toContain('jobs INSERT')
 })
 
 test('a missing role is an error that says how to create it', { tags: ['slow'] }, async () => {

@@ -65,19 +65,25 @@ test('migrate up applies nothing while a worker before the previous release is l
 })
 
 // `migrate grants` of the last release names each of its tables and functions.
-test('the migrations keep every table, view and function of the last release', async () => {
+test('the migrations keep every table, view and function that the last release has not marked as unused', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   const objects = `
-    select oid::regprocedure::text as name from pg_proc where pronamespace = 'millrace'::regnamespace
-    union all select relname::text from pg_class where relnamespace = 'millrace'::regnamespace and relkind in ('r', 'v', 'S')`
+    select name, coalesce(comment, '') ~ 'It stays until the next release' as is_unused from (
+      select oid::regprocedure::text, obj_description(oid, 'pg_proc') from pg_proc where pronamespace = 'millrace'::regnamespace
+      union all
+      select relname::text, obj_description(oid, 'pg_class') from pg_class
+      where relnamespace = 'millrace'::regnamespace and relkind in ('r', 'v', 'S')
+    ) o (name, comment)`
   const last = released.slice(0, LAST_RELEASE.newestMigration)
   await migrateUp(session, namespace, { migrations: last })
-  const before = await runSql(database.url, objects)
+  const used = (await runSql(database.url, objects)).filter((row) => row['is_unused'] === false)
 
   await migrateUp(session, namespace)
 
-  expect(await runSql(database.url, objects)).toEqual(expect.arrayContaining([...before]))
+  const kept = (await runSql(database.url, objects)).map(({ name }) => name)
+  expect(used.length).toBeGreaterThan(100)
+  expect(used.filter(({ name }) => !kept.includes(name))).toEqual([])
 })
 
 test('a killed worker does not block the upgrade of an embedded database', async () => {

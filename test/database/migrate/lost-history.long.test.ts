@@ -74,9 +74,9 @@ test('tables that match no version are not changed, and the error lists the diff
 
   await session.execute(problems[0]?.command ?? '')
   const { applied, restored = 0 } = await migrateUp(session, namespace)
-  // The newest migrations run again if they only replace functions or drop triggers.
+  // The newest migrations run again if they only replace functions, or drop what exists.
   for (const { sql } of released.slice(restored))
-    expect(sql).not.toMatch(/^(?:alter|drop (?!trigger if exists)|create (?!or replace function))/m)
+    expect(sql).not.toMatch(/^(?:(?:alter|drop) (?!.* if exists )|create (?!or replace function))/m)
   expect(restored + applied.length).toBe(released.length)
   expect(await checkDatabase(session, namespace)).toEqual([])
 })

@@ -35,6 +35,8 @@ test(
       ...released.map(({ id }) => `id = ${id}`),
       'id > 5',
       'id > 19',
+      'id > 87',
+      'id > 95',
       'id < 20',
     ]) {
       await session.execute(`delete from millrace.migrations where ${rows}`)

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { migrations } from '../../../src/index.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { createRole } from '../../support/roles.ts'
 import { isShortRun } from '../../support/short-run.ts'
@@ -74,10 +75,12 @@ test('the commands of the previous release work after the migration', async ({ s
   const folder = builtVersion(previous)
   await migrateProcess(folder, database.url).ended
   await migrateProcess(thisVersion().folder, database.url).ended
+  // `migrate grants` of 0.8.0 names objects that have been dropped. With the next release, add it to the commands.
+  await using tables = migrations(database.url)
+  await tables.grants(app.name)
 
   const commands = [
     [database.url, 'migrate up'],
-    [database.url, `migrate grants --role ${app.name}`],
     [database.url, 'verify'],
     ...['migrate status --check', 'doctor', 'stats', 'workers', 'queues list', 'kinds list'].map(
       (command) => [app.url, command],

@@ -4,7 +4,9 @@ import type { Queryable } from '../../database.ts'
 import { MAX_OBJECT_NAME_LENGTH } from '../../namespace.ts'
 import type { Namespace } from '../../namespace.ts'
 import { bind, unlistedStatement } from '../../statement.ts'
-import { expectedCatalogue, HISTORY } from '../../verify/catalogue.ts'
+import { createdTables } from '../../migrate/migration-plan.ts'
+import { releasedMigrations } from '../../migration-files.ts'
+import { HISTORY } from '../../verify/catalogue.ts'
 import { findNodeInstallations } from '../node-installations.ts'
 import { versionProblem } from './start-check.ts'
 
@@ -118,8 +120,7 @@ async function findSchemaProblem(
   const { schema, prefix } = namespace
   if (Buffer.byteLength(prefix) > MAX_PREFIX_BYTES)
     return `its prefix has more than ${MAX_PREFIX_BYTES} bytes, so the names of its shards would not fit. Use a shorter prefix.`
-  const ours = expectedCatalogue().flatMap(({ what, name }) => (what === 'table' ? name : []))
-  const names = JSON.stringify([HISTORY, ...ours])
+  const names = JSON.stringify([HISTORY, ...createdTables(await releasedMigrations())])
   const tables = await queryable.query(bind(schemaTables, { schema, prefix, names }, namespace))
   const list = (rows: typeof tables): string => formatNames(rows.map(({ name }) => String(name)))
   const foreign = tables.filter((row) => row['is_ours'] !== true)
