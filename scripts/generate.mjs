@@ -7,6 +7,7 @@ function updateSnapshots(...tests) {
   run('npx', ['vitest', 'run', ...files, '--update=true', '--testNamePattern=npm run generate'])
 }
 
+run('node', ['scripts/function-migration.ts'])
 updateSnapshots('expected-catalogue')
 updateSnapshots('statements', 'verify')
 run('npm', ['run', 'api'])
