@@ -73,5 +73,6 @@ export type {
 } from './core/schema.ts'
 export type { DeclaredSignals, Signals } from './jobs/define/signals.ts'
 export type { HookInput } from './jobs/define/hooks.ts'
-export type { CountedRate, Limits, QueueLimits, Rate } from './jobs/define/limits.ts'
+export type { Limits, QueueLimits } from './jobs/define/limits.ts'
+export type { CountedRate, Rate } from './core/contracts/rates.ts'
 export type { Turns } from './jobs/define/turns.ts'

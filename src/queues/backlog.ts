@@ -1,6 +1,6 @@
 import { groupOf } from '../core/stored-queue.ts'
 import { dateFrom } from '../core/time/instant-text.ts'
-import type { ReachedLimit } from '../jobs/inspect/explain/limit-reasons.ts'
+import type { ReachedLimit } from '../core/contracts/explain-reasons.ts'
 import type { BacklogRow } from './backlog-statements.ts'
 
 /** The result of `mill.queues.backlog`: how long the limits of a queue delay its due jobs. */

@@ -122,9 +122,9 @@ test('no route shows a part of a message to a viewer who may not see payloads', 
     expect(await viewer.text(), `for ${path}`).not.toContain(MARKER)
   }
   for (const sentence of [
-    'Its last run failed: ',
-    'the provider is down: ',
-    'Deploy corrected code: ',
+    '(retrying after: ',
+    'the provider is down (',
+    'waits for corrected code: ',
     'on hold. Last error: ',
     '(unstorable-value). Last error: ',
     '"frame":"at ',

@@ -196,7 +196,7 @@ test.each<readonly [cause: string, prepare: (mill: Mill) => Promise<unknown>, re
     },
     {
       limit: 'rate',
-      text: `The queue is at its rate limit: the next job may start at ${iso(60_000)}.`,
+      text: `Its queue is at its rate limit: the next job may start at ${iso(60_000)}.`,
     },
   ],
   [
@@ -211,7 +211,7 @@ test.each<readonly [cause: string, prepare: (mill: Mill) => Promise<unknown>, re
   [
     'a hold of its queue',
     (mill) => hold(mill, 'queue'),
-    { limit: 'hold', text: expect.stringContaining('The queue is on hold') },
+    { limit: 'hold', text: expect.stringContaining('Its queue is on hold') },
   ],
   [
     'the pause of its group',

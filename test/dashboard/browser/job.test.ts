@@ -10,7 +10,7 @@ test('a due job of a paused queue names the pause; one click resumes it', async 
   await mill.queues.pause('billing')
   const { id } = await mill.enqueue(charge, order)
   await go(`/jobs/${id}`)
-  await page.getByText(/^The queue billing has been paused since/).waitFor()
+  await page.getByText(/^Queue "billing" has been paused since/).waitFor()
   await page.getByRole('button', { name: 'Resume queue' }).click()
   await page.getByText('The queue billing was resumed.').waitFor()
   expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
@@ -46,7 +46,7 @@ test('a scheduled job is rescheduled with a reason, or runs now', async () => {
   await page.getByText('the bank is closed').waitFor()
 
   await page.getByRole('button', { name: 'Run now' }).click()
-  await page.getByText(/^No live worker claims charge-card/).waitFor()
+  await page.getByText(/^No running worker takes kind "charge-card"/).waitFor()
   expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
 })
 

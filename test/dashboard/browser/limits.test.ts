@@ -166,7 +166,7 @@ test('the page of a job names each cause, and offers only the action that helps'
   await mill.enqueue(sync, 'acme', { priority: 0 })
   await claim(mill)
   await page
-    .getByText(/^Its group is at its limit: 1 of 1 are running. The queue is at its rate limit/)
+    .getByText(/^Its group is at its limit: 1 of 1 are running. Its queue is at its rate limit/)
     .waitFor()
   expect(await actions()).toEqual(others)
   expect(await page.locator('body').innerText()).not.toContain('acme')

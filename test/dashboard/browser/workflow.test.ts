@@ -33,7 +33,7 @@ describe('a workflow', () => {
     await page.getByText('1 job selected').waitFor()
     expect(await page.getByRole('button', { name: 'Reschedule' }).count()).toBe(0)
     await page.getByRole('link', { name: 'flow', exact: true }).click()
-    await page.getByText(/^It is waiting for the signal “go”, the sleep “deadline” until/).waitFor()
+    await page.getByText(/^It waits for the signal "go", the sleep "deadline" until/).waitFor()
     expect(await page.getByLabel('Steps').locator('.what').allInnerTexts()).toEqual([
       expect.stringMatching(/^charge took \d/),
       'go waiting for the signal, without a timeout',
@@ -120,7 +120,7 @@ describe('a workflow', () => {
     })
     await untilSuspended(at.sql, id)
     await at.go(`/jobs/${id}`)
-    await page.getByText('It is waiting for the signal “go:2030-99-99T00:00:00Z”.').waitFor()
+    await page.getByText('It waits for the signal "go:2030-99-99T00:00:00Z".').waitFor()
     await page.getByRole('button', { name: 'Show earlier steps' }).click()
     await page.getByText('3.0 kB').click()
     await page.getByText(/^"long x/).waitFor()

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { formatCount } from '../../../core/format/quantities.ts'
+import { reasonText } from '../../../core/format/reason-text.ts'
 import { messageLine } from '../../../core/query-errors.ts'
-import type { ExplainReport, ExplainReason, JobRecord, Mill } from '../../../index.ts'
+import type { ExplainReport, JobRecord, Mill } from '../../../index.ts'
 import { groupCell, oneLine } from '../../output/output.ts'
 import { hookOf } from '../../output/related-details.ts'
 import { runReadOnly } from '../../run-command.ts'
@@ -23,7 +23,7 @@ export function addExplainCommand(group: Command): void {
 
 /** The main reason as a sentence, then the other reasons and the details. */
 function explainText({ summary, reasons }: ExplainReport, details: readonly string[]): string {
-  const others = reasons.slice(1).map((reason) => `also: ${otherReasonText(reason)}`)
+  const others = reasons.slice(1).map((reason) => `also: ${reasonText(reason)}`)
   return [summary, ...others, ...details].map(oneLine).join('\n  ')
 }
 
@@ -38,43 +38,4 @@ async function detailsOf(mill: Mill, job: JobRecord): Promise<readonly string[]>
   return Object.entries(details).flatMap(([name, text]) =>
     text === undefined ? [] : `${name}: ${text}`,
   )
-}
-
-function otherReasonText(reason: ExplainReason): string {
-  const limit = 'limit' in reason ? reason.limit : undefined
-  if (limit === undefined) return shortReasonText(reason)
-  const until = 'dueAt' in reason ? ` until ${reason.dueAt.toISOString()}` : ''
-  return `${queueText(limit.group)} is ${limit.type === 'hold' ? 'on hold' : `at its ${limit.type} limit`}${until}`
-}
-
-function shortReasonText(reason: ExplainReason): string {
-  switch (reason.code) {
-    case 'not-due':
-      if (reason.suspended !== undefined) return 'it is suspended'
-      return `it is due at ${reason.dueAt.toISOString()} (${reason.because})`
-    case 'queue-paused':
-      return `${queueText(reason.group)} has been paused since ${reason.since.toISOString()}`
-    case 'no-worker':
-      return `no running worker takes kind "${reason.kind}" from queue "${reason.queue}"`
-    case 'kind-at-cap':
-      return `its kind is at its limit: ${reason.running} of ${reason.cap} are running`
-    case 'queue-at-cap':
-      return `its queue is at its limit: ${reason.running} of ${reason.cap} slots are taken`
-    case 'worker-full':
-      return `all its workers are full: ${reason.running} of ${reason.cap} slots are taken`
-    case 'behind':
-      return `it is behind ${formatCount(reason.ahead, 'due job')}`
-    case 'key-held':
-      return `it waits for job ${reason.by} of the same key`
-    case 'key-halted':
-      return `job ${reason.by} is dead and stops its key`
-    case 'refused':
-      return `its run was refused (${reason.mistake})`
-    case 'expired':
-      return `it expired at ${reason.expiresAt.toISOString()}`
-  }
-}
-
-function queueText(group: string | undefined): string {
-  return group === undefined ? 'its queue' : `group ${JSON.stringify(group)}`
 }

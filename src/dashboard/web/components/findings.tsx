@@ -8,7 +8,7 @@ import type {
 import { causesFirst } from '../../../core/format/causes-first.ts'
 import { cureParts } from '../../../core/format/cure-parts.ts'
 import type { Route } from '../format/fragment.ts'
-import { sentence } from '../format/states.ts'
+import { sentence } from '../../../core/format/sentence.ts'
 import type { GlyphName } from '../format/states.ts'
 import { OVERVIEW_PATH } from '../store/overview-path.ts'
 import { route } from '../store/route.ts'

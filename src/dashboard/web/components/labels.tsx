@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { CountResponse } from '../../api-types/values.ts'
 import { countText } from '../format/numbers.ts'
-import { capitalized } from '../format/states.ts'
+import { capitalized } from '../../../core/format/sentence.ts'
 import type { JobStatus } from '../format/states.ts'
 import { Glyph } from './glyph.tsx'
 

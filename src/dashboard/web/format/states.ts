@@ -21,13 +21,3 @@ export const JOB_STATUSES: readonly JobStatus[] = [
 export function statusOf(job: Pick<JobResponse, 'state' | 'waiting'>): JobStatus {
   return job.state === 'pending' ? (job.waiting ?? 'due') : job.state
 }
-
-export function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1)
-}
-
-/** Capitalizes a message from the server and ends it with a full stop. */
-export function sentence(text: string): string {
-  const whole = capitalized(text.trim())
-  return /[.!?…]$/.test(whole) ? whole : `${whole}.`
-}

@@ -4,7 +4,7 @@ import { clock } from '../clock.ts'
 import { Glyph } from '../components/glyph.tsx'
 import { Moment } from '../components/time.tsx'
 import { member } from '../store/member.ts'
-import { sentence } from '../format/states.ts'
+import { sentence } from '../../../core/format/sentence.ts'
 import { useFailedQuery } from '../store/use-query.ts'
 import type { Query } from '../store/use-query.ts'
 

@@ -5,7 +5,7 @@ import { Cure, Findings } from '../components/findings.tsx'
 import { Glyph } from '../components/glyph.tsx'
 import { Sentence } from '../components/time.tsx'
 import { useQuery } from '../store/use-query.ts'
-import { sentence } from '../format/states.ts'
+import { sentence } from '../../../core/format/sentence.ts'
 import type { GlyphName } from '../format/states.ts'
 
 /** Shows the same checks as `millrace doctor`. */

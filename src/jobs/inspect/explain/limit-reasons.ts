@@ -1,23 +1,9 @@
-import { rateLimitText } from '../../../core/format/limit-text.ts'
+import type { ReachedLimit } from '../../../core/contracts/explain-reasons.ts'
 import { groupOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { dateFrom } from '../../../core/time/instant-text.ts'
 import { countedRateFrom } from '../../define/limits.ts'
-import type { CountedRate, StoredRate } from '../../define/limits.ts'
-
-/** A limit or hold that applies across all workers and keeps a job from starting. */
-export interface ReachedLimit {
-  /** The type of limit. `hold` means that a run threw `RateLimited`. */
-  readonly type: 'concurrency' | 'rate' | 'hold'
-  /** In `jobs.explain`: the hold was set because a provider is down. */
-  readonly isOutage?: true
-  /** The group that the limit applies to. Absent if it applies to the whole queue. */
-  readonly group?: string
-  /** In `jobs.explain`: the one of `rates` with the longest wait. Its `per` is in milliseconds. */
-  readonly rate?: CountedRate
-  /** In `jobs.explain`, if the concurrency counts jobs: the IDs of up to ten jobs that hold its slots. */
-  readonly heldBy?: readonly string[]
-}
+import type { StoredRate } from '../../define/limits.ts'
 
 interface Capacity {
   readonly queue: StoredQueue
@@ -68,17 +54,4 @@ function reachedLimit(type: ReachedLimit['type'], { queue, rate, heldBy }: Capac
     ...(type === 'rate' && rate?.counts !== undefined && { rate: countedRateFrom(rate) }),
     ...(type === 'concurrency' && heldBy && { heldBy }),
   }
-}
-
-/** `group "acme"` or `its queue`. */
-export function limitSubject({ group }: ReachedLimit): string {
-  return group === undefined ? 'its queue' : `group ${JSON.stringify(group)}`
-}
-
-export function limitWaitText(limit: ReachedLimit, until: Date, error?: string): string {
-  if (limit.isOutage === true)
-    return `${limitSubject(limit)} is on hold until ${until.toISOString()}: the provider is down${error === undefined ? '' : ` (${error})`}`
-  return limit.type === 'hold'
-    ? `${limitSubject(limit)} is on hold until ${until.toISOString()}, after a run threw RateLimited`
-    : `${limitSubject(limit)} is at its ${rateLimitText(limit.rate)}: the next job may start at ${until.toISOString()}`
 }

@@ -1,7 +1,7 @@
 import type { JobPageResponse, StepResponse } from '../../../api-types/jobs.ts'
 import { distanceText, durationText } from '../../format/duration.ts'
 import { pluralize } from '../../format/numbers.ts'
-import { sentence } from '../../format/states.ts'
+import { sentence } from '../../../../core/format/sentence.ts'
 
 /** Explains the state of a job in sentences. Times are ISO strings, which the page formats later. */
 export function explainJob(

@@ -5,7 +5,7 @@ import { Glyph } from '../../components/glyph.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
 import { countText, pluralize, sumCounts } from '../../format/numbers.ts'
-import { capitalized } from '../../format/states.ts'
+import { capitalized } from '../../../../core/format/sentence.ts'
 import type { JobStatus } from '../../format/states.ts'
 
 /** Job counts by state, each linked to its jobs. `suspended` and `expired` are shown only if there may be such jobs. */

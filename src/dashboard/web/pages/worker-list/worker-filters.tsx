@@ -4,7 +4,7 @@ import { WORKER_STATUSES } from '../../../worker-filter.ts'
 import { TextField } from '../../components/fields.tsx'
 import { Select } from '../../components/select.tsx'
 import { fragmentOf } from '../../format/fragment.ts'
-import { capitalized } from '../../format/states.ts'
+import { capitalized } from '../../../../core/format/sentence.ts'
 import { navigate } from '../../store/route.ts'
 import type { FullRoute } from '../../store/route.ts'
 
