@@ -1,3 +1,5 @@
+import type { AttentionCode } from '../core/finding-rules.ts'
+
 /** A problem that a health check found, and how to fix it. */
 export interface Finding {
   readonly code: FindingCode
@@ -102,18 +104,3 @@ export interface Diagnosis {
   /** What could not be checked, and why: for example because the role may not see other sessions. */
   readonly skipped: readonly string[]
 }
-
-/**
- * The finding codes that `mill.health.attention()` reports, in the order of its results. A
- * finding's `rule` is more specific.
- */
-export type AttentionCode =
-  | 'no-worker'
-  | 'waits-too-long'
-  | 'runs-fail'
-  | 'schedule-late'
-  | 'keys-halted'
-  | 'workers-full'
-  | 'pause-forgotten'
-  | 'consumer-stopped'
-  | 'runs-lost'

@@ -10,7 +10,7 @@ import {
 } from 'millrace'
 import type { Handlers, JobKind, Schema } from 'millrace'
 import type { TestMill } from 'millrace/testing'
-import type { Rule } from '../../src/health/rules.ts'
+import type { Rule } from '../../src/core/finding-rules.ts'
 import { until } from '../support/until.ts'
 
 export interface Scene {

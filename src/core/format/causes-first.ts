@@ -1,11 +1,4 @@
-/** The rules of the findings that only say that jobs wait. */
-export const WAIT_RULES: ReadonlySet<string> = new Set([
-  'waits-too-long',
-  'backlog-grows',
-  'workers-full',
-])
-
-const LOST_WORKER_RULES: ReadonlySet<string> = new Set(['runs-lost', 'leases-expired'])
+import { traitsOf } from '../finding-rules.ts'
 
 interface Sortable {
   readonly rule?: string
@@ -23,12 +16,12 @@ export type FindingGroup<Finding> = readonly [Finding, ...Finding[]]
 export function causesFirst<Finding extends Sortable>(
   findings: readonly Finding[],
 ): readonly FindingGroup<Finding>[] {
-  const lost = findings.filter(({ rule = '' }) => LOST_WORKER_RULES.has(rule))
+  const lost = findings.filter((each) => traitsOf(each)?.symptom === 'lost-worker')
   const caused = findings.filter(({ cause }) => cause !== undefined)
-  const causesOf = ({ rule = '', subject }: Finding): readonly Finding[] =>
-    WAIT_RULES.has(rule)
+  const causesOf = (finding: Finding): readonly Finding[] =>
+    traitsOf(finding)?.symptom === 'wait'
       ? [...lost, ...caused]
-      : caused.filter(({ cause }) => cause?.kind === subject)
+      : caused.filter(({ cause }) => cause?.kind === finding.subject)
   // A set keeps the first position of each finding.
   const ordered = new Set(findings.flatMap((finding) => [...causesOf(finding), finding]))
   const groups = new Map<unknown, FindingGroup<Finding>>()

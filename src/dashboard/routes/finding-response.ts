@@ -1,3 +1,4 @@
+import type { Rule } from '../../core/finding-rules.ts'
 import type { Finding } from '../../index.ts'
 import type { FindingResponse, PageName, LinkResponse } from '../api-types/overview.ts'
 import { timeOrNull } from './job-response.ts'
@@ -65,7 +66,9 @@ function withoutGroup(finding: Finding): Finding {
 }
 
 /** The page that shows the cause, and perhaps a second one. */
-function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: LinkResponse] {
+type Pages = readonly [page: LinkResponse, related?: LinkResponse]
+
+function pagesOf(finding: Finding): Pages {
   const { code, rule = code, subject, kind = subject ?? '' } = finding
   const page = (name: PageName): LinkResponse => ({ name, of: subject })
   const jobs = (query: Record<string, string>): LinkResponse => ({
@@ -81,7 +84,8 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
   const running: LinkResponse = { name: 'jobs', of: null, query: { state: 'running' } }
   const stalled = finding.job === undefined ? null : ([running, job] as const)
   const ended = finding.since === null ? '' : new Date(finding.since.getTime() - 1).toISOString()
-  const pages: Partial<Record<string, readonly [LinkResponse, LinkResponse?]>> = {
+  const server: Pages = [{ name: 'server', of: null }]
+  const pages: Partial<Record<string, Pages>> = {
     'no-worker': [page('queues'), due],
     'schedule-unserved': [page('schedules'), jobs({ state: 'due' })],
     'waits-too-long': stalled ?? [page('queues'), due],
@@ -106,11 +110,13 @@ function pagesOf(finding: Finding): readonly [page: LinkResponse, related?: Link
     'consumer-stopped': [page('streams')],
     'consumer-behind': [page('streams')],
     'consumer-stuck': [page('streams')],
+    'commit-pending': server,
+    'coordinator-down': server,
     'login-refused': [worker],
     'leases-expired': [worker],
     'runs-lost': [worker, job],
     'queue-unserved': [page('queues')],
     'kind-unknown': [page('workers'), jobs({ state: 'scheduled' })],
-  }
-  return pages[rule] ?? [{ name: 'server', of: null }]
+  } satisfies Record<Rule | Extract<Finding['code'], 'queue-unserved' | 'kind-unknown'>, Pages>
+  return pages[rule] ?? server
 }

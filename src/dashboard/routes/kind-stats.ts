@@ -1,3 +1,4 @@
+import { hasRule } from '../../core/finding-rules.ts'
 import { sum } from '../../core/numbers.ts'
 import type { RateSeries, Stats } from '../../index.ts'
 import { joinActivity } from '../../metrics/kind-activity.ts'
@@ -15,7 +16,7 @@ export async function readKindStats(statsCache: StatsCache): Promise<readonly Ki
     statsCache.attention.get(),
   ])
   const failing = new Set(
-    findings.flatMap(({ rule, subject }) => (rule === 'runs-fail' ? [subject] : [])),
+    findings.flatMap((each) => (hasRule(each, 'runs-fail') ? [each.subject] : [])),
   )
   const countWorkers = createWorkerCounter(workers, stats)
   return joinActivity(stats, rates).map(({ stats: each, rates: hour }) => ({

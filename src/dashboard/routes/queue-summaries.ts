@@ -1,3 +1,5 @@
+import { traitsOf } from '../../core/finding-rules.ts'
+import type { ReportedJobs } from '../../core/finding-rules.ts'
 import type { Finding, Rates, Stats } from '../../index.ts'
 import type { DrainTime } from '../../metrics/drain-times.ts'
 import { joinActivity } from '../../metrics/kind-activity.ts'
@@ -45,44 +47,21 @@ function rankOf({ level }: Finding): number {
   return level === 'error' ? 0 : 1
 }
 
-const QUEUE_RULES = new Set([
-  'no-worker',
-  'waits-too-long',
-  'blocked-too-long',
-  'always-rate-limited',
-  'backlog-grows',
-  'provider-down',
-  'workers-full',
-  'pause-forgotten',
-])
-
-/** The rules about a kind. A kind may be in several queues, so each tests for the jobs that it reports. */
-const KIND_RULES: Readonly<Record<string, (kind: KindActivity) => boolean>> = {
-  'runs-fail': hasFailedRuns,
-  'keeps-failing': (kind) => hasFailedRuns(kind) || kind.stats.retrying.value > 0,
-  'runs-refused': ({ stats }) => stats.retrying.value > 0,
-  'patch-missing': hasFailedRuns,
-  'jobs-died': ({ stats }) => stats.dead.value > 0,
-  'keys-halted': ({ stats }) => stats.dead.value > 0,
-  'schedule-failed': ({ stats }) => stats.dead.value > 0,
-  'schedule-blocked': ({ stats }) => stats.running > 0,
-  'run-too-long': ({ stats }) => stats.running > 0,
-  'workflow-stuck': ({ stats }) => stats.suspended.value > 0,
-}
-
-function hasFailedRuns({ rates }: KindActivity): boolean {
-  return rates?.failed.some((runs) => runs > 0) === true
+function hasJobs({ stats, rates }: KindActivity, jobs: ReportedJobs): boolean {
+  if (jobs === 'failed') return rates?.failed.some((runs) => runs > 0) === true
+  return (jobs === 'running' ? stats.running : stats[jobs].value) > 0
 }
 
 function isCausedBy({ cause }: Finding, kinds: readonly KindActivity[]): boolean {
   return kinds.some(({ stats }) => stats.kind === cause?.kind && stats.running > 0)
 }
 
-function isAbout(
-  { rule = '', subject, kind = subject ?? '' }: Finding,
-  queue: string,
-  kinds: readonly KindActivity[],
-): boolean {
-  if (QUEUE_RULES.has(rule)) return subject === queue
-  return kinds.some((each) => each.stats.kind === kind && KIND_RULES[rule]?.(each) === true)
+function isAbout(finding: Finding, queue: string, kinds: readonly KindActivity[]): boolean {
+  const { subject, kind = subject } = finding
+  const traits = traitsOf(finding)
+  if (traits?.subject === 'queue') return subject === queue
+  return kinds.some(
+    (each) =>
+      each.stats.kind === kind && traits?.jobs?.some((jobs) => hasJobs(each, jobs)) === true,
+  )
 }

@@ -1,4 +1,4 @@
-import { WAIT_RULES } from '../../core/format/causes-first.ts'
+import { traitsOf } from '../../core/finding-rules.ts'
 import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
 import { runTimeText } from '../../core/format/trend-text.ts'
 import { formatNumber, sum } from '../../core/numbers.ts'
@@ -30,10 +30,10 @@ export function withCauses(
     ({ jobs, claims }) => isFull(claims) && !facts.waitingForLimits.has(jobs.queue),
   )
   return findings.map((finding) => {
-    const { rule = '', subject } = finding
-    if (rule === 'run-too-long' || rule === 'schedule-blocked')
-      return withLockOfHungRun(facts, finding, full)
-    if (!WAIT_RULES.has(rule) || facts.waitingForLimits.has(subject ?? '')) return finding
+    const { subject } = finding
+    const symptom = traitsOf(finding)?.symptom
+    if (symptom === 'long-run') return withLockOfHungRun(facts, finding, full)
+    if (symptom !== 'wait' || facts.waitingForLimits.has(subject ?? '')) return finding
     // Only runs that hang give a finding about waits a `job`, and its cure is for those.
     const isStalled = finding.job !== undefined
     const cure = hasLostWorkers && !isStalled ? lostWorkersCure(facts, finding) : finding.cure

@@ -1,9 +1,9 @@
+import { ofRule } from '../../core/finding-rules.ts'
 import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
 import { sum } from '../../core/numbers.ts'
 import { queueOf } from '../../core/stored-queue.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
-import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
 
 /** The rule `no-worker` for jobs that are not due until a worker makes them due. */

@@ -1,16 +1,8 @@
+import { isAboutSlowRuns, ofRule } from '../../core/finding-rules.ts'
 import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
 import { sum } from '../../core/numbers.ts'
 import type { Finding } from '../finding.ts'
-import { ofRule } from '../rules.ts'
 import type { Facts } from './facts.ts'
-
-// These name a worker because its runs seem to hang.
-const ABOUT_LONG_RUNS: ReadonlySet<string | undefined> = new Set([
-  'run-too-long',
-  'schedule-blocked',
-  'waits-too-long',
-  'workers-full',
-])
 
 /** One finding for all workers, because a finding is identified by its rule and subject. */
 export function refusedLogins(facts: Facts): readonly Finding[] {
@@ -41,9 +33,9 @@ export function refusedLogins(facts: Facts): readonly Finding[] {
 
 /** Replaces the advice for runs that seem to hang, since a timeout does not end a wait for a login. */
 export function withLoginCure(facts: Facts, finding: Finding): Finding {
-  const { rule, worker, message } = finding
+  const { worker, message } = finding
   const isRefused = facts.refusedWorkers.some((each) => each.worker === worker)
-  if (!isRefused || !ABOUT_LONG_RUNS.has(rule)) return finding
+  if (!isRefused || !isAboutSlowRuns(finding)) return finding
   return {
     ...finding,
     message: `${message} The database refuses new logins of worker ${worker}, so its runs may be waiting for a transaction.`,

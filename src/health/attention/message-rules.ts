@@ -1,7 +1,7 @@
+import { ofRule } from '../../core/finding-rules.ts'
 import { cappedCount, MAX_HALTED_KEYS, MAX_WAITING_MESSAGES, sumCounts } from '../../core/counts.ts'
 import type { Finding } from '../finding.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
-import { ofRule } from '../rules.ts'
 import { AT_MOST_ONCE_CAUTION } from './dead-rules.ts'
 import type { Facts } from './facts.ts'
 

@@ -1,7 +1,7 @@
+import { ofRule } from '../../core/finding-rules.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import type { Finding } from '../finding.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
-import { ofRule } from '../rules.ts'
 import { AT_MOST_ONCE_CAUTION } from './dead-rules.ts'
 import type { Facts } from './facts.ts'
 import { hasNoWorker, jobsText, lastWorkerText } from './queue-rules.ts'

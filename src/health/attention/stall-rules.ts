@@ -1,7 +1,8 @@
+import { hasRule, ofRule } from '../../core/finding-rules.ts'
+import type { Rule } from '../../core/finding-rules.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import { hasGroup, queueOf } from '../../core/stored-queue.ts'
 import type { Finding } from '../finding.ts'
-import { ofRule } from '../rules.ts'
 import type { TargetOf } from '../targets.ts'
 import type { Facts } from './facts.ts'
 import { MAX_FAILING_JOBS } from './stall-statements.ts'
@@ -38,12 +39,12 @@ export function withStalls(
   }
   const named = new Set([
     ...stalls.flatMap(({ job }) => job.lineage),
-    ...others.flatMap(({ rule, job }) => (rule === 'schedule-blocked' ? job : [])),
+    ...others.flatMap((each) => (hasRule(each, 'schedule-blocked') ? each.job : [])),
   ])
   // A blocker that is due only waits for a worker, which the rules for due jobs may have reported.
   const lateQueues = new Set(
     others
-      .filter(({ rule }) => rule === 'no-worker' || rule === 'waits-too-long')
+      .filter((each) => hasRule(each, 'no-worker', 'waits-too-long'))
       .map(({ subject }) => subject),
   )
   const late = facts.blocked.filter(
@@ -73,7 +74,7 @@ function blockedKeys({ now, command, keyBlockers }: Facts, others: readonly Find
   const byQueue = Map.groupBy(keyBlockers, ({ queue }) => queueOf(queue))
   return [...byQueue].flatMap(([subject, [first, ...more]]) => {
     const isReported = others.some(
-      (each) => each.rule === 'blocked-too-long' && each.subject === subject,
+      (each) => hasRule(each, 'blocked-too-long') && each.subject === subject,
     )
     if (first === undefined || isReported) return []
     const { job_id: job, kind, since } = first
@@ -122,10 +123,11 @@ function findStalls({ now, failingJobs, blocked }: Facts, targetOf: TargetOf): r
     )
 }
 
-function explainsFailures({ rule, subject, kind }: Finding, job: FailingJob): boolean {
-  if (rule === 'patch-missing' || rule === 'runs-refused') return subject === job.kind
-  if (rule === 'provider-down') return kind === job.kind
-  return rule === 'schedule-failed' && kind === job.kind && job.defect === 'never-dies'
+function explainsFailures(finding: Finding, job: FailingJob): boolean {
+  const { subject, kind } = finding
+  if (hasRule(finding, 'patch-missing', 'runs-refused')) return subject === job.kind
+  if (hasRule(finding, 'provider-down')) return kind === job.kind
+  return hasRule(finding, 'schedule-failed') && kind === job.kind && job.defect === 'never-dies'
 }
 
 function keepsFailing({ now, command }: Facts, { job, blocked }: Stall, others: number): Finding {
@@ -186,7 +188,7 @@ function blockedText(
 /** Appends the message of `detail` to a finding of the list. False: there is no such finding. */
 function extend(
   findings: Finding[],
-  { rule, subject }: Pick<Finding, 'rule' | 'subject'>,
+  { rule, subject }: { readonly rule: Rule; readonly subject: string },
   detail: Finding,
 ): boolean {
   const index = findings.findIndex((each) => each.rule === rule && each.subject === subject)

@@ -1,6 +1,6 @@
+import { isAboutSlowRuns } from '../../core/finding-rules.ts'
 import { formatAge, formatCount } from '../../core/format/quantities.ts'
 import type { Finding } from '../finding.ts'
-import type { Rule } from '../rules.ts'
 import type { CheckContext, CheckResult } from './check.ts'
 import { sinceAge } from './server-check.ts'
 import { blockingSessions } from './server-statements.ts'
@@ -34,18 +34,6 @@ export async function checkBlockers(context: CheckContext): Promise<CheckResult>
       }
     })
   return { findings, blockers: findings.flatMap(({ subject }) => subject ?? []) }
-}
-
-const RULES_OF_SLOW_RUNS: ReadonlySet<string> = new Set<Rule>([
-  'waits-too-long',
-  'backlog-grows',
-  'workers-full',
-  'run-too-long',
-  'schedule-blocked',
-])
-
-export function isAboutSlowRuns({ rule = '' }: Finding): boolean {
-  return RULES_OF_SLOW_RUNS.has(rule)
 }
 
 /** Behind a lock, it does not help to add workers or to cancel jobs. */

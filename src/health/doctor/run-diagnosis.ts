@@ -1,3 +1,4 @@
+import { hasRule } from '../../core/finding-rules.ts'
 import { checkPrepared, checkTwoPhase } from '../../database/citus/cluster-check.ts'
 import { checkLogins, checkTcpSettings } from '../../database/citus/node-connections.ts'
 import type { Executor } from '../../database/connections/executor.ts'
@@ -284,7 +285,7 @@ async function checkAttention(
   const isHealthy = findings.length === 0
   const passed = isHealthy ? ['no queue, kind, schedule or consumer needs attention'] : []
   // `checkLeases` reports that one.
-  return { facts, findings: findings.filter(({ rule }) => rule !== 'leases-expired'), passed }
+  return { facts, findings: findings.filter((each) => !hasRule(each, 'leases-expired')), passed }
 }
 
 function diagnosisOf(executor: Executor, results: readonly Result[]): Diagnosis {

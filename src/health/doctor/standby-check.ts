@@ -1,7 +1,7 @@
+import { isAboutSlowRuns } from '../../core/finding-rules.ts'
 import { formatAge } from '../../core/format/quantities.ts'
 import { quoted } from '../../database/namespace.ts'
 import type { Finding } from '../finding.ts'
-import { isAboutSlowRuns } from './blocker-check.ts'
 import type { CheckContext, CheckResult } from './check.ts'
 import { sinceAge } from './server-check.ts'
 import { standbyWaits } from './server-statements.ts'

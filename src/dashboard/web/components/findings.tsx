@@ -5,11 +5,11 @@ import type {
   PageName,
   LinkResponse,
 } from '../../api-types/overview.ts'
+import { traitsOf } from '../../../core/finding-rules.ts'
 import { causesFirst } from '../../../core/format/causes-first.ts'
 import { cureParts } from '../../../core/format/cure-parts.ts'
 import type { Route } from '../format/fragment.ts'
 import { sentence } from '../../../core/format/sentence.ts'
-import type { GlyphName } from '../format/states.ts'
 import { OVERVIEW_PATH } from '../store/overview-path.ts'
 import { route } from '../store/route.ts'
 import { useQuery } from '../store/use-query.ts'
@@ -17,17 +17,6 @@ import { useValue } from '../store/value.ts'
 import { Glyph } from './glyph.tsx'
 import { Sentence } from './time.tsx'
 import { Link } from './link.tsx'
-
-const GLYPHS: Readonly<Record<string, GlyphName>> = {
-  'runs-fail': 'retrying',
-  'keys-halted': 'paused',
-  'pause-forgotten': 'paused',
-  'schedule-late': 'scheduled',
-  'schedule-blocked': 'scheduled',
-  'schedule-failed': 'dead',
-  'jobs-died': 'dead',
-  'run-too-long': 'running',
-}
 
 const LINKS: Readonly<Record<PageName, string>> = {
   overview: 'Open overview',
@@ -79,7 +68,7 @@ export function Findings({ of, here }: { of: readonly FindingResponse[]; here: P
           class={isVictim ? 'victim' : undefined}
         >
           <Glyph
-            name={GLYPHS[finding.rule ?? finding.code] ?? 'warn'}
+            name={traitsOf(finding)?.glyph ?? 'warn'}
             tone={finding.level === 'error' ? 'dead' : 'retrying'}
           />
           <p>

@@ -1,3 +1,4 @@
+import { hasRule, traitsOf } from '../../../../core/finding-rules.ts'
 import type {
   KindResponse,
   OverviewResponse,
@@ -68,7 +69,7 @@ export function hasUnreportedWait(queue: QueueFacts): boolean {
   return (
     isAtLimit(queue) &&
     queue.waitMs > LONG_WAIT_MS &&
-    queue.summary?.finding?.rule !== 'waits-too-long'
+    !hasRule(queue.summary?.finding, 'waits-too-long')
   )
 }
 
@@ -78,33 +79,12 @@ export interface Status {
   readonly tone: string
 }
 
-const FINDING_LABELS: Readonly<Record<string, string>> = {
-  'no-worker': 'No worker',
-  'waits-too-long': 'Waits too long',
-  'blocked-too-long': 'Blocked',
-  'always-rate-limited': 'Rate-limited',
-  'backlog-grows': 'Backlog grows',
-  'provider-down': 'Provider down',
-  'workers-full': 'Workers full',
-  'pause-forgotten': 'Group stopped',
-  'runs-fail': 'Failing',
-  'keeps-failing': 'Failing',
-  'runs-refused': 'Failing',
-  'patch-missing': 'Failing',
-  'jobs-died': 'Jobs died',
-  'keys-halted': 'Keys halted',
-  'schedule-failed': 'Jobs died',
-  'schedule-blocked': 'Long run',
-  'run-too-long': 'Long run',
-  'workflow-stuck': 'Workflow stuck',
-}
-
 export function statusOf(queue: QueueFacts): Status {
   const { kinds, waits, summary, isPaused, waitMs } = queue
   const finding = summary?.finding
   const tone = finding?.level === 'error' ? 'dead' : 'retrying'
   if (isPaused) return { label: 'Paused', glyph: 'paused', tone }
-  if (isHeld(queue) && finding?.rule !== 'provider-down')
+  if (isHeld(queue) && !hasRule(finding, 'provider-down'))
     return { label: 'On hold', glyph: 'scheduled', tone }
   if (waitsFor(queue, 'no-worker')) {
     const label = kinds.every(({ workers }) => workers === 0) ? 'No worker' : 'Unhandled kind'
@@ -112,7 +92,7 @@ export function statusOf(queue: QueueFacts): Status {
   }
   if (finding?.isCause === true) return { label: 'Occupies slots', glyph: 'warn', tone }
   if (finding !== undefined)
-    return { label: FINDING_LABELS[finding.rule] ?? 'Needs attention', glyph: 'warn', tone }
+    return { label: traitsOf(finding)?.label ?? 'Needs attention', glyph: 'warn', tone }
   if (waitsFor(queue, 'group-paused')) return { label: 'Group paused', glyph: 'paused', tone }
   if (waitsFor(queue, 'group-held')) return { label: 'Group on hold', glyph: 'scheduled', tone }
   if (isAtLimit(queue)) return { label: 'At its limit', glyph: 'scheduled', tone: 'running' }
