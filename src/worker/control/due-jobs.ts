@@ -44,7 +44,7 @@ export async function findDueJobs(
 ): Promise<DueJobs> {
   const delayed = new Map<string, 'rate' | 'hold'>()
   const lane = executor.lane('maintenance')
-  const kindSets = JSON.stringify([{ lane: 0, kinds: [...kinds.keys()] }])
+  const kindSets = JSON.stringify([{ kind_set: 0, kinds: [...kinds.keys()] }])
 
   async function withinLimits(jobs: readonly DueJob[]): Promise<readonly DueJob[]> {
     const limited = jobs.filter(({ queue }) => queueSettings.limited.has(queueOf(queue)))
@@ -70,7 +70,7 @@ export async function findDueJobs(
       const starts: string = JSON.stringify([start])
       const rows = await lane.run(seekQueues, {
         starts,
-        lanes: kindSets,
+        kind_sets: kindSets,
         until,
         most: PRIORITIES_PER_SEARCH,
       })

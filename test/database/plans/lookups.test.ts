@@ -126,7 +126,7 @@ test.each(Object.entries(STATES))(
 test('a sweep passes delayed jobs within the index, without reading their rows', async () => {
   await sql.query('rollback to filled')
   const starts = JSON.stringify([{ beginning: '', queue: '', level: -1 }])
-  const params = { starts, lanes: '[]', most: 10, until: 'epoch', now: 'epoch' }
+  const params = { starts, kind_sets: '[]', most: 10, until: 'epoch', now: 'epoch' }
   const plan = await analyzedPlanOf(
     sql,
     'force_generic_plan',

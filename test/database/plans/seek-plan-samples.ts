@@ -24,7 +24,7 @@ const { rows } = planClaim(
 )
 const seek = {
   starts: JSON.stringify([{ beginning: '', queue: '', level: -1 }]),
-  lanes: JSON.stringify([{ lane: 0, kinds: ['greet'] }]),
+  kind_sets: JSON.stringify([{ kind_set: 0, kinds: ['greet'] }]),
   until: now,
   most: 1_000,
   now,

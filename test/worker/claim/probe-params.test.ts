@@ -45,11 +45,15 @@ test(
       fc.property(fc.nat(3), moved, (caps, marks) => {
         const rows = rowsOf(caps, marks)
         const expand = ({ probes }: { probes: string }) => {
-          const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
-            JSON.parse(probes)
-          return ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
+          const ranges: {
+            queue: string
+            levels: number[]
+            kind_sets?: number[]
+            mark_due: string
+          }[] = JSON.parse(probes)
+          return ranges.flatMap(({ queue, levels, kind_sets = range(caps + 1), mark_due }) =>
             levels.flatMap((level) =>
-              lanes.map((kindSet) => `${storedText(queue)} ${level} ${kindSet} ${mark_due}`),
+              kind_sets.map((kindSet) => `${storedText(queue)} ${level} ${kindSet} ${mark_due}`),
             ),
           )
         }
@@ -69,8 +73,8 @@ test(
 )
 
 test('1 100 probes with the same position take a few kilobytes', () => {
-  const { probes, lanes } = probeParams(rowsOf(10, []))
-  expect(probes.length + lanes.length).toBeLessThan(3_000)
+  const { probes, kind_sets } = probeParams(rowsOf(10, []))
+  expect(probes.length + kind_sets.length).toBeLessThan(3_000)
 })
 
 test('a statement that claims nothing gets a third fewer bytes when every queue has had jobs', () => {

@@ -201,7 +201,7 @@ test('a row that a scan missed lowers the position of its probe alone', () => {
   const hidden = {
     queue: 'a',
     level: 3,
-    lane: 0,
+    kind_set: 0,
     due_at: 11,
     job_id: 'Q',
     worked: 1,

@@ -2,8 +2,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { hasGroups } from '../../../jobs/inspect/group-statements.ts'
 import type { Probe } from '../plan/scan-positions.ts'
 
-/** `lanes` is the released name of the parameter that lists the kind sets. */
-export type PeekParams = { readonly probes: string; readonly lanes: string }
+export type PeekParams = { readonly probes: string; readonly kind_sets: string }
 
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one
@@ -29,7 +28,7 @@ export interface ProbeRow extends Probe {
 
 export interface ProbeParams extends Readonly<Record<string, StoredQueue | number | null>> {
   readonly probes: string
-  readonly lanes: string
+  readonly kind_sets: string
   readonly most: number
   readonly worker: string
   /** Differs for each claim of this worker. */
@@ -46,7 +45,7 @@ export interface ProbeParams extends Readonly<Record<string, StoredQueue | numbe
 const LAST_POSITION = 1_000
 
 export const RANGES = `json_to_recordset($probes::text::json) as g(
-    turn int, queue text, levels smallint[], lanes int[], mark_due timestamptz, mark_id text, queue_most int, places int[]
+    turn int, queue text, levels smallint[], kind_sets int[], mark_due timestamptz, mark_id text, queue_most int, places int[]
   )`
 
 /**
@@ -71,8 +70,8 @@ export const probesWhere = (
   { ranges = `select * from ${RANGES}`, unless = '' }: ProbeVariant = {},
 ): string => `
 kind_sets as materialized (
-  select lane as kind_set, kinds, max as kind_set_max
-  from json_to_recordset($lanes::text::json) as k(lane int, kinds text[], max int)
+  select kind_set, kinds, max as kind_set_max
+  from json_to_recordset($kind_sets::text::json) as k(kind_set int, kinds text[], max int)
 ),
 ranges as materialized (
   ${ranges}
@@ -83,7 +82,7 @@ p as materialized (
     least(k.kind_set_max, g.queue_most, cardinality(g.places)) as most
   from ranges g
   cross join lateral unnest(g.levels) as level
-  join kind_sets k on g.lanes is null or k.kind_set = any (g.lanes)
+  join kind_sets k on g.kind_sets is null or k.kind_set = any (g.kind_sets)
   where ${unless}(
     select 1
     from millrace.ready r
@@ -201,20 +200,20 @@ interface ProbeRange extends Pick<
 > {
   readonly places: ProbeRow['places']
   readonly levels: number[]
-  /** The indexes of the kind sets, under their released name. */
-  readonly lanes: number[]
+  /** The indexes of the kind sets. */
+  readonly kind_sets: number[]
 }
 
-type SentRange = Omit<ProbeRange, 'lanes'> & { readonly lanes: number[] | undefined }
+type SentRange = Omit<ProbeRange, 'kind_sets'> & { readonly kind_sets: number[] | undefined }
 
 /**
  * Probes as the statements take them. A worker has one for each queue, priority and kind set, and most are alike. So
  * the kinds of a kind set are sent once, and neighboring probes are joined into ranges. A range without
- * `lanes` stands for all.
+ * `kind_sets` stands for all.
  */
 export function probeParams(rows: readonly ProbeRow[]): PeekParams {
   const { ranges, kindSets } = rangesOf(rows)
-  return { probes: JSON.stringify(ranges), lanes: kindSets }
+  return { probes: JSON.stringify(ranges), kind_sets: kindSets }
 }
 
 /**
@@ -225,27 +224,29 @@ export function peekParams(rows: readonly ProbeRow[]): PeekParams {
   const { ranges, kindSets } = rangesOf(rows)
   const joined = new Map<
     string,
-    Pick<SentRange, 'queue' | 'levels' | 'lanes' | 'mark_due' | 'mark_id'>
+    Pick<SentRange, 'queue' | 'levels' | 'kind_sets' | 'mark_due' | 'mark_id'>
   >()
-  for (const { turn, queue, levels, lanes: ofRange, mark_due, mark_id } of ranges) {
+  for (const { turn, queue, levels, kind_sets: ofRange, mark_due, mark_id } of ranges) {
     const key = `${turn} ${String(ofRange)} ${mark_due} ${mark_id}`
     const alike = joined.get(key)
-    if (alike === undefined) joined.set(key, { queue, levels, lanes: ofRange, mark_due, mark_id })
+    if (alike === undefined)
+      joined.set(key, { queue, levels, kind_sets: ofRange, mark_due, mark_id })
     else alike.levels.push(...levels)
   }
-  return { probes: JSON.stringify([...joined.values()]), lanes: kindSets }
+  return { probes: JSON.stringify([...joined.values()]), kind_sets: kindSets }
 }
 
 function rangesOf(rows: readonly ProbeRow[]): {
   readonly ranges: readonly SentRange[]
   readonly kindSets: string
 } {
-  const kindSets = new Map<number, { lane: number; kinds: readonly string[]; max: number }>()
+  const kindSets = new Map<number, { kind_set: number; kinds: readonly string[]; max: number }>()
   const ofPriorities: ProbeRange[] = []
   let ofPriority: ProbeRange[] = []
   for (const row of rows) {
     const { turn, queue, level, kindSet, kinds, mark_due, mark_id, queue_most, places } = row
-    if (!kindSets.has(kindSet)) kindSets.set(kindSet, { lane: kindSet, kinds, max: row.kindSetMax })
+    if (!kindSets.has(kindSet))
+      kindSets.set(kindSet, { kind_set: kindSet, kinds, max: row.kindSetMax })
     if (ofPriority[0]?.turn !== turn || ofPriority[0].levels[0] !== level) ofPriority = []
     const alike = ofPriority.find((range) => areAlike(range, row))
     if (alike === undefined) {
@@ -253,7 +254,7 @@ function rangesOf(rows: readonly ProbeRow[]): {
         turn,
         queue,
         levels: [level],
-        lanes: [kindSet],
+        kind_sets: [kindSet],
         mark_due,
         mark_id,
         queue_most,
@@ -261,11 +262,11 @@ function rangesOf(rows: readonly ProbeRow[]): {
       }
       ofPriority.push(range)
       ofPriorities.push(range)
-    } else alike.lanes.push(kindSet)
+    } else alike.kind_sets.push(kindSet)
   }
   const ranges = joinPriorities(ofPriorities).map((range) =>
-    kindSets.size > 1 && range.lanes.length === kindSets.size
-      ? { ...range, lanes: undefined }
+    kindSets.size > 1 && range.kind_sets.length === kindSets.size
+      ? { ...range, kind_sets: undefined }
       : range,
   )
   return { ranges, kindSets: JSON.stringify([...kindSets.values()]) }
@@ -276,7 +277,11 @@ function joinPriorities(ranges: readonly ProbeRange[]): readonly ProbeRange[] {
   const joined: ProbeRange[] = []
   for (const range of ranges) {
     const last = joined.at(-1)
-    if (last !== undefined && areAlike(last, range) && String(last.lanes) === String(range.lanes))
+    if (
+      last !== undefined &&
+      areAlike(last, range) &&
+      String(last.kind_sets) === String(range.kind_sets)
+    )
       last.levels.push(...range.levels)
     else joined.push(range)
   }
