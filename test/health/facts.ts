@@ -28,7 +28,7 @@ export function facts(
     pausedSince: new Map(),
     waitingForLimits: new Set(),
     stopped: [],
-    refused: [],
+    rateLimited: [],
     claimers: createClaimers({ workers, running, completed, aliveAfter: NOW - 2 * MINUTE }),
     runs: [],
     lateSchedules: [],

@@ -195,8 +195,10 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     minutes: 150,
     async cause({ mill }) {
       await mill.enqueue(task)
-      const refused = defineHandlers().handle(task, () => Promise.reject(new RateLimited('20m')))
-      await mill.drain(refused, { for: '150m' })
+      const rateLimited = defineHandlers().handle(task, () =>
+        Promise.reject(new RateLimited('20m')),
+      )
+      await mill.drain(rateLimited, { for: '150m' })
     },
     shows: 'rate limited',
     alert: 'AlwaysRateLimited',

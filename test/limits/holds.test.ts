@@ -50,7 +50,7 @@ test.each([
       if (started.push(name) === 1) throw error
     }
     await t.mill.worker().handle(call, handle).start()
-    await t.mill.enqueue(call, 'refused', { group })
+    await t.mill.enqueue(call, 'limited', { group })
     await until(() => countOf(t.sql, PAUSED))
     await (await t.join()).worker().handle(call, handle).start()
     for (const name of ['a', 'b']) await t.mill.enqueue(call, name, { group: name })
@@ -73,7 +73,7 @@ test('RateLimited uses no failure, keeps the carry, and puts the job behind thos
     limits: { concurrency: 1 },
   })
   const started: unknown[] = []
-  await t.mill.enqueue(paged, 'refused')
+  await t.mill.enqueue(paged, 'limited')
   t.clock.advance(1)
   await t.mill.enqueue(paged, 'behind')
   await t.mill
@@ -81,15 +81,15 @@ test('RateLimited uses no failure, keeps the carry, and puts the job behind thos
     .handle(paged, (name, run) => {
       started.push([name, run.carry.page, run.failures])
       run.carry.page += 1
-      if (name === 'refused' && run.carry.page < 3) throw new RateLimited('1s')
+      if (name === 'limited' && run.carry.page < 3) throw new RateLimited('1s')
     })
     .start()
   await t.passUntil(() => started.length === 4, 500)
   expect(started).toEqual([
-    ['refused', 0, 0],
+    ['limited', 0, 0],
     ['behind', 0, 0],
-    ['refused', 1, 0],
-    ['refused', 2, 0],
+    ['limited', 1, 0],
+    ['limited', 2, 0],
   ])
   await t.completed(2)
 })
@@ -117,7 +117,7 @@ test(
   },
 )
 
-test('only its expiry ends a job that is always refused', SLOW, async () => {
+test('only its expiry ends a job that is always rate-limited', SLOW, async () => {
   await using t = await manualReplicas()
   const { id } = await t.mill.enqueue(call, 'x', { expires: '1m', retry: { failures: 1 } })
   await t.mill
@@ -133,12 +133,12 @@ test('only its expiry ends a job that is always refused', SLOW, async () => {
 
 test.each([{ group: 'a' }, {}])('queues.resume ends a hold at once: %o', SLOW, async (scope) => {
   await using t = await manualReplicas()
-  await t.mill.enqueue(call, 'refused', scope)
+  await t.mill.enqueue(call, 'limited', scope)
   const other = await t.join()
   await other
     .worker()
     .handle(call, (name) => {
-      if (name === 'refused') throw new RateLimited('1h')
+      if (name === 'limited') throw new RateLimited('1h')
     })
     .start()
   await until(() => countOf(t.sql, PAUSED))
@@ -153,10 +153,10 @@ test('of two holds the later end counts, in either order and however close they 
   await using t = await manualReplicas()
   await t.mill.enqueueMany(call, repeated('x', 4))
   const handles = await t.mill.claim({ kinds: [call], limit: 4 })
-  const refuse = async (index: number, ms: number) =>
+  const rateLimit = async (index: number, ms: number) =>
     handles[index]?.retry({ error: new RateLimited(ms) })
-  await Promise.all([refuse(0, 5_000), refuse(1, 5_020), refuse(2, 5_010)])
-  await refuse(3, 1_000)
+  await Promise.all([rateLimit(0, 5_000), rateLimit(1, 5_020), rateLimit(2, 5_010)])
+  await rateLimit(3, 1_000)
   expect(await heldForMs(t.mill)).toBe(5_020)
   t.clock.advance(5_019)
   expect(await t.mill.claim({ kinds: [call], limit: 4 })).toEqual([])

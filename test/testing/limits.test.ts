@@ -18,7 +18,7 @@ const sync = syncWith()
 const perMinute = { limit: 1, per: '1m', burst: 1 } as const
 const completes = (kind = sync) => defineHandlers().handle(kind, () => undefined)
 
-const refusedOnce = defineHandlers().handle(sync, (input, run) => {
+const rateLimitedOnce = defineHandlers().handle(sync, (input, run) => {
   if (input === 'a1' && run.number === 1) throw new RateLimited('5m')
 })
 
@@ -73,7 +73,7 @@ describe.each(ENVIRONMENTS)('%s', { tags: ['slow'] }, (_environment, open) => {
   test('a hold stops its group until its end, and other groups go on', async () => {
     await using mill = await open()
     await mill.enqueueMany(sync, ['a1', 'a2', 'b1'])
-    expect(linesOf(await mill.drain(refusedOnce, { for: '1h' }))).toEqual([
+    expect(linesOf(await mill.drain(rateLimitedOnce, { for: '1h' }))).toEqual([
       '0 a1 paused',
       '0 b1 completed',
       '5 a2 completed',
@@ -85,15 +85,15 @@ describe.each(ENVIRONMENTS)('%s', { tags: ['slow'] }, (_environment, open) => {
     await using mill = await open()
     await mill.enqueueMany(sync, ['a1', 'a2', 'b1'])
     await mill.queues.pause('sync', { group: 'b' })
-    expect(linesOf(await mill.drain(refusedOnce, { limits: false }))).toEqual([
+    expect(linesOf(await mill.drain(rateLimitedOnce, { limits: false }))).toEqual([
       '0 a1 paused',
       '0 a2 completed',
     ])
     await mill.queues.resume('sync', { group: 'b' })
     await mill.queues.pause('sync')
-    expect(await mill.drain(refusedOnce)).toEqual([])
+    expect(await mill.drain(rateLimitedOnce)).toEqual([])
     await mill.queues.resume('sync')
-    expect(linesOf(await mill.drain(refusedOnce))).toEqual(['0 b1 completed'])
+    expect(linesOf(await mill.drain(rateLimitedOnce))).toEqual(['0 b1 completed'])
   })
 
   test('a full group offers no job until its lease ends', async () => {
@@ -212,7 +212,7 @@ describe('runHandler', () => {
   })
 
   test('reports RateLimited as a pause with a note', async () => {
-    expect(await runHandler(refusedOnce, sync, 'a1', { now })).toMatchObject({
+    expect(await runHandler(rateLimitedOnce, sync, 'a1', { now })).toMatchObject({
       outcome: 'paused',
       dueAt: afterMinutes(5),
       error: null,

@@ -27,8 +27,8 @@ import { deadKinds } from './dead-statements.ts'
 import type { DeadJobsRow } from './dead-statements.ts'
 import { readFailingKinds } from './failing-kinds.ts'
 import type { FailingKind } from './failing-kinds.ts'
-import { groupsWithJobs, refusedQueues } from './hold-statements.ts'
-import type { RefusedRow } from './hold-statements.ts'
+import { groupsWithJobs, rateLimitedQueues } from './hold-statements.ts'
+import type { RateLimitedRow } from './hold-statements.ts'
 import { findHiddenKinds } from '../../jobs/stats/hidden-kinds.ts'
 import { idPrefixAt } from '../../core/id.ts'
 import { isQuietAfterFailures } from './failure-rate.ts'
@@ -72,7 +72,7 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly growing: readonly GrowingQueueRow[]
   /** Paused groups that have due jobs, and long holds. */
   readonly stopped: readonly StoppedRow[]
-  readonly refused: readonly RefusedRow[]
+  readonly rateLimited: readonly RateLimitedRow[]
   readonly claimers: Claimers
   /** Live workers whose logins the database refuses. */
   readonly refusedWorkers: readonly RefusedWorkerRow[]
@@ -274,7 +274,7 @@ async function readQueueFacts(runner: Runner, now: number) {
           most: MAX_FINDINGS_PER_RULE,
         })
       : [],
-    refused: isRestricted ? await runner.run(refusedQueues, {}) : [],
+    rateLimited: isRestricted ? await runner.run(rateLimitedQueues, {}) : [],
     growing: isLargeBacklog(due, now)
       ? await runner.run(statements.growingQueues, {
           since: ago(BACKLOG_WINDOW_MS),

@@ -6,10 +6,10 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { firstJobsOfGroups } from '../../jobs/inspect/group-statements.ts'
 
-/** A queue or group whose runs keep throwing `RateLimited`. Such a run is called refused here. */
-export interface RefusedRow {
+/** A queue or group whose runs keep throwing `RateLimited`. */
+export interface RateLimitedRow {
   readonly queue: StoredQueue
-  /** The job that was refused last. */
+  /** The job that was rate-limited last. */
   readonly job_id: string
   readonly kind: string
   /** Since when jobs have waited. */
@@ -52,15 +52,15 @@ const pending = (order: string): string => `(
         limit l.jobs
       )`
 
-// Holds have no history, so this reads the journals of a few pending jobs, and looks for three holds in a row. A refused job
-// goes to the back of its queue: its due time does not show how long it has waited.
+// Holds have no history, so this reads the journals of a few pending jobs, and looks for three holds in a row. A
+// rate-limited job goes to the back of its queue: its due time does not show how long it has waited.
 //
 // Completions are counted by queue, not by group. Those of a group are searched among the newest, and around its last
-// refusal, when it was not on hold. If completed jobs leave no record, one job must have been refused often.
+// rate-limited run, when it was not on hold. If completed jobs leave no record, one job must have been rate-limited often.
 //
 // A job that completes steps makes progress. One with a carry may do so, and gets a day.
-export const refusedQueues: Statement<Record<string, never>, RefusedRow> = statement(
-  'refused_queues',
+export const rateLimitedQueues: Statement<Record<string, never>, RateLimitedRow> = statement(
+  'rate_limited_queues',
   `
 with progressing as materialized (
   select distinct queue from ${completions(`> ${IDLE_SINCE}`, 'desc', 20_000)} f
@@ -105,19 +105,19 @@ repeated as materialized (
         limit ${MAX_ENTRIES}
       ) e
     ),
-    refusals as materialized (
+    rate_limited as materialized (
       select *, count(*) over (partition by job_id) as of_job from entries where not is_over and outcome = 'paused'
     )
     select
       third.job_id, third.kind, third.at, third.of_job, least(first.due_at, ${IDLE_SINCE}) as idle_since,
       least(
-        (select min(due_at) from pending), (select min(at) from refusals),
+        (select min(due_at) from pending), (select min(at) from rate_limited),
         case when third.of_job > ${MAX_ENTRIES / 2} then j.created_at end
       ) as since,
       (substring(${sqlOption('keep.completed')}::text from '^[0-9]+$')::numeric < ${MAX_IDLE_MS}) is true as leaves_no_record
-    from (select * from refusals order by at desc limit 1) third
-    cross join lateral (select * from refusals where due_at <= third.started_at and id < third.id order by at desc limit 1) second
-    cross join lateral (select * from refusals where due_at <= second.started_at and id < second.id order by at desc limit 1) first
+    from (select * from rate_limited order by at desc limit 1) third
+    cross join lateral (select * from rate_limited where due_at <= third.started_at and id < third.id order by at desc limit 1) second
+    cross join lateral (select * from rate_limited where due_at <= second.started_at and id < second.id order by at desc limit 1) first
     cross join lateral (select created_at, options from millrace.jobs j where j.id = third.job_id limit 1) j
   ) x
 )

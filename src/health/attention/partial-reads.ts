@@ -6,7 +6,7 @@ import { DatabaseError } from '../../errors.ts'
 const OPTIONAL_READS: ReadonlyMap<string, string> = new Map([
   ['due_jobs', 'the waiting jobs'],
   ['growing_queues', 'the growth of backlogs'],
-  ['refused_queues', 'the rate-limited runs'],
+  ['rate_limited_queues', 'the rate-limited runs'],
   ['long_runs', 'the long runs'],
   ['recent_runs', 'the failed runs'],
   ['failing_jobs', 'the jobs that keep failing'],

@@ -245,7 +245,7 @@ export function stoppedTooLong(facts: Facts): readonly Finding[] {
     // Ending a hold would end the pause too.
     if (
       since === null &&
-      (hasPause(facts, stored) || facts.refused.some((each) => each.queue === stored))
+      (hasPause(facts, stored) || facts.rateLimited.some((each) => each.queue === stored))
     )
       return []
     const ofGroup = group === undefined ? '' : flag('--group', group)
@@ -272,8 +272,8 @@ function hasPause({ pausedSince, stopped }: Facts, stored: StoredQueue): boolean
 }
 
 /** Queues and groups that are put on hold again and again, and complete nothing. */
-export function alwaysRateLimited({ now, refused, command }: Facts): readonly Finding[] {
-  return refused.map(({ queue: stored, kind, job_id: job, since, idle_since: idleSince }) => {
+export function alwaysRateLimited({ now, rateLimited, command }: Facts): readonly Finding[] {
+  return rateLimited.map(({ queue: stored, kind, job_id: job, since, idle_since: idleSince }) => {
     const { queue, group } = queueFields(stored)
     const what = group === undefined ? 'the queue' : `group ${JSON.stringify(group)}`
     const ofGroup = group === undefined ? '' : flag('--group', group)

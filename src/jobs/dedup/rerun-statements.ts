@@ -89,7 +89,7 @@ select
   coalesce((select true from millrace.ready where reason = 'rerun' order by kind, dedup_key limit 1), false) as waiting
 from hints`
 
-// A rerun, or a job that its claim refused, is held while it has a blocker. The worker that has settled the
+// A rerun, or a job that its claim returned, is held while it has a blocker. The worker that has settled the
 // blocker releases it with `release_reruns_of`. While any job waits, workers also run this
 // statement each second, in case that worker died.
 export const releaseReruns: Statement<{ hint_until: string }, ReleasedRow> = statement(

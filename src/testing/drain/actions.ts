@@ -112,7 +112,7 @@ export function createDrainActions({
       if (handled === undefined) return false
       const { batch } = handled
       const mixesGroups = batch?.perGroup === false
-      let hasRefused = false
+      let hasHeld = false
       const claimer = createOnDemandClaimer({
         ...context,
         worker,
@@ -123,7 +123,7 @@ export function createDrainActions({
           hintUntil,
           warnOnce,
           kinds: [handled.kind],
-          onHeld: () => (hasRefused = true),
+          onHeld: () => (hasHeld = true),
         }),
         limits,
         space: spaceOf([queue], [handled.kind]),
@@ -138,7 +138,7 @@ export function createDrainActions({
         sizeAfter(failures ?? 0, batch?.size ?? 1, decodePolicy(options).failures),
       )
       if (jobs.length > 0) await run(jobs)
-      return jobs.length > 0 || hasRefused
+      return jobs.length > 0 || hasHeld
     },
   }
 }

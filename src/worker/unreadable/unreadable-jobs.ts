@@ -4,7 +4,7 @@ import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { afterUnreadable } from '../settle/outcome.ts'
 import type { JobRun } from '../settle/outcome.ts'
-import { refusalsBefore } from './unreadable-statements.ts'
+import { unreadableRuns } from './unreadable-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
@@ -31,7 +31,7 @@ export interface UnreadableJobsOptions {
 // Unreadable jobs come back again and again, so the warning is repeated only after ten minutes.
 const WARNING_INTERVAL_MS = 600_000
 
-const NO_REJECTIONS = { refusals: 0, total: 0 }
+const NO_RUNS = { consecutive: 0, total: 0 }
 
 export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): UnreadableJobs {
   const warnOfKind = forEachKind((kind) =>
@@ -42,11 +42,11 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
   )
   // Thousands may be unreadable at once, so one statement queries all that arrived while the last
   // was running.
-  const earlierRejections = createBatcher<string, typeof NO_REJECTIONS>({
+  const earlierRuns = createBatcher<string, typeof NO_RUNS>({
     async flush(ids) {
-      const rows = await lane.run(refusalsBefore, { ids: toArrayLiteral(ids), note: NOT_CALLED })
+      const rows = await lane.run(unreadableRuns, { ids: toArrayLiteral(ids), note: NOT_CALLED })
       const found = new Map(rows.map((row) => [row.job_id, row]))
-      return ids.map((id) => found.get(id) ?? NO_REJECTIONS)
+      return ids.map((id) => found.get(id) ?? NO_RUNS)
     },
     bytes: (id) => id.length,
   })
@@ -55,11 +55,9 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
     async onUnreadable(job, kind, error) {
       warnOfKind(kind, error)
       // If the count cannot be read, this counts as the first time. The job only comes back sooner.
-      const { refusals, total } =
-        job.run === 1
-          ? NO_REJECTIONS
-          : await earlierRejections.add(job.id).catch(() => NO_REJECTIONS)
-      const update = afterUnreadable(job, error, refusals)
+      const { consecutive, total } =
+        job.run === 1 ? NO_RUNS : await earlierRuns.add(job.id).catch(() => NO_RUNS)
+      const update = afterUnreadable(job, error, consecutive)
       return total === job.run - 1 ? { ...update, is_unread: true } : update
     },
   }

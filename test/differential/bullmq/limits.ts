@@ -78,7 +78,7 @@ export const limits: readonly Scenario<BullmqSide>[] = [
   },
   {
     title:
-      'a refused job uses no attempt and runs first again, and in Millrace behind the due jobs',
+      'a rate-limited job uses no attempt and runs first again, and in Millrace behind the due jobs',
     rows: ['`worker.rateLimit` or `queue.rateLimit`, and `RateLimitError`'],
     async peer({ bullmq, queue, work, log, logged }) {
       await queue.addBulk(BULK.slice(0, 2))
@@ -109,7 +109,7 @@ export const limits: readonly Scenario<BullmqSide>[] = [
   },
   {
     title:
-      'a refusal holds the queue until the key is removed, and in Millrace its own job beyond that',
+      'a rate limit error holds the queue until the key is removed, and in Millrace its own job beyond that',
     rows: ['`removeRateLimitKey`', '`worker.rateLimit` or `queue.rateLimit`, and `RateLimitError`'],
     async peer({ bullmq, queue, work, log, logged }) {
       await queue.addBulk(BULK.slice(0, 2))

@@ -86,12 +86,12 @@ test('the rate of a group allows its burst, and counts costs except that of one 
 })
 
 test('no job starts in a hold, unless it has another group or a resume has ended the hold', () => {
-  const executions = [execution('refused', 10, { hold: { ...ACME, until: 2_000 } })]
-  const refused = lease('refused', 0, { outcome: 'paused' })
-  const leases = [refused, lease('next', 500)]
+  const executions = [execution('limited', 10, { hold: { ...ACME, until: 2_000 } })]
+  const limited = lease('limited', 0, { outcome: 'paused' })
+  const leases = [limited, lease('next', 500)]
   expect(violated({ executions, leases })).toEqual(['holds'])
   expect(
-    violated({ executions, leases: [refused, lease('next', 500, { group: 'other' })] }),
+    violated({ executions, leases: [limited, lease('next', 500, { group: 'other' })] }),
   ).toEqual([])
   expect(
     violated({ executions, leases, pauses: [{ ...ACME, from: 200, to: 400, resumedAt: 410 }] }),

@@ -128,7 +128,7 @@ test('a worker of a fixed release runs at its start the jobs that were unreadabl
   await another.start()
   await until(() => {
     clock.advance(100)
-    return statements.count('refused_inputs') === 1
+    return statements.count('unreadable_inputs') === 1
   })
   await another.stop()
   const { rows } = await sql.query('select distinct due_at from ready')
@@ -170,7 +170,7 @@ test.each([
       .start()
     // The start of the second check shows that the first has ended.
     await until(() => {
-      const checks = statements.count('recent_refusal')
+      const checks = statements.count('recently_unreadable')
       clock.advance(checks === 0 ? 100 : 30_000)
       return checks >= 2
     })

@@ -19,7 +19,7 @@ export interface SharedSlots extends Pick<SlotPool, 'forming'> {
   ofKind(kind: string): Share | undefined
   ofQueue(queue: StoredQueue): Share | undefined
   /** Whether a claimed job must be put back, because other members have used its expired reservation. */
-  isRefused(row: ClaimedRow, isLimited: boolean): boolean
+  mustPutBack(row: ClaimedRow, isLimited: boolean): boolean
   /** To be called when the concurrency has changed. Above a lower one, only the `busy` slots are kept. */
   resize(busy: number): void
   /** To be called when the caps of queues have changed, with the queue of each job that the member has. */
@@ -65,7 +65,7 @@ export function createSharedSlots(setup: WorkerSetup, options: ReservationOption
     forming: pool.forming,
     ofKind: (kind) => byKind.get(kind),
     ofQueue,
-    isRefused: ({ kind, queue }, isLimited) =>
+    mustPutBack: ({ kind, queue }, isLimited) =>
       (isLimited && wasExpired && isExceeded(share)) ||
       (caps.exist && capsOf(kind, queue).some(isExceeded)),
     resize(busy) {

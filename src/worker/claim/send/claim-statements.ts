@@ -252,7 +252,7 @@ where j.id = $id::text`,
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
   (
-    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'isRefused' | 'limitCheck'>
+    | Omit<ClaimedRow, 'crashes' | 'decoded' | 'meanLength' | 'isReturned' | 'limitCheck'>
     | { readonly job_id: null }
   ) & {
     readonly has_groups: boolean
