@@ -49,7 +49,7 @@ export async function handleApiRequest(
   try {
     return jsonResponse(JSON.stringify(await route.handle(call, context)))
   } finally {
-    // The page refetches immediately. It must see the change, or the state that caused a refusal.
+    // The page refetches immediately. It must see the change, or the state that caused a rejection.
     if (isChange) shared.expireCaches()
   }
 }

@@ -112,7 +112,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
       return 0
     } catch (error) {
       onLostResponse(first, error)
-      // A login that is refused at the first attempt is reported at once, as for any other call.
+      // A login that fails at the first attempt is reported at once, as for any other call.
       if (isRetryableOrClientError(error) || (hasConnected && isOutage(error))) {
         if (!reportOutage(error))
           options.warn('a lock could not be requested. Millrace tries again.', {

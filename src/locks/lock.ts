@@ -85,7 +85,7 @@ export interface HeldLock extends Lock, RenewableLock {
   abandon(cause: unknown, onUnused?: () => void): void
 }
 
-// A refused login may be permanent, and the caller must not wait for a long lock to expire.
+// A failed login may be permanent, and the caller must not wait for a long lock to expire.
 const RETRY_LOGIN_MS = 10_000
 
 export function createLock(acquired: Acquired, context: LockContext): HeldLock {
@@ -162,11 +162,11 @@ class OwnLock implements HeldLock {
 
   #retryOptions(): RetryOptions {
     const { clock } = this.#context
-    const refusedUntil = clock.now() + RETRY_LOGIN_MS
+    const retryLoginUntil = clock.now() + RETRY_LOGIN_MS
     return {
       clock,
       isTransient: isOutage,
-      until: ({ retryable }) => (retryable ? this.endsAt : Math.min(this.endsAt, refusedUntil)),
+      until: ({ retryable }) => (retryable ? this.endsAt : Math.min(this.endsAt, retryLoginUntil)),
     }
   }
 

@@ -42,7 +42,7 @@ export function facts(
     usualRunMs: new Map(),
     paces: new Map(),
     lockHolders: [],
-    refusedWorkers: [],
+    failedLogins: [],
     stuckWaits: [],
     failedSchedules: [],
     resettingSchedules: [],

@@ -50,7 +50,7 @@ test(
   },
 )
 
-test('the refusal is no failure if middleware wraps its error', SLOW, async () => {
+test('the missing patch is no failure if middleware wraps its error', SLOW, async () => {
   await using mill = await openMill()
   const { id } = await mill.enqueue(order)
   await mill.drain(release(true))

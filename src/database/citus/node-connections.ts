@@ -40,13 +40,13 @@ export function unreachableNode(subject: string, message: string): ClusterWarnin
   return { code: 'unreachable', level: 'error', subject, message, cure }
 }
 
-// Citus reports a refused login like a stopped node. If all nodes refuse at once, the role is the likelier cause.
+// Citus reports a failed login like a stopped node. If it fails on all nodes at once, the role is the likelier cause.
 const nodeLogins = unlistedStatement(
   'node_logins',
   `
 select 'node ' || nodename || ':' || nodeport as name, success, result,
   not bool_or(success) over () and current_setting('is_superuser') = 'off'
-    and clock_timestamp() < statement_timestamp() + interval '${CONNECT_TIMEOUT_MS} ms' as is_role_refused
+    and clock_timestamp() < statement_timestamp() + interval '${CONNECT_TIMEOUT_MS} ms' as is_login_failure
 from run_command_on_workers('select 1')`,
 )
 
@@ -59,9 +59,9 @@ export async function checkLogins(
   const rows = await queryable.query(bind(nodeLogins, {}, namespace))
   const warnings = rows
     .filter(({ success }) => success !== true)
-    .map(({ name, result, is_role_refused }): ClusterWarning => ({
+    .map(({ name, result, is_login_failure }): ClusterWarning => ({
       ...unreachableNode(String(name), `the coordinator cannot use it: ${String(result)}`),
-      level: is_role_refused === true && !isDistributed ? 'warning' : 'error',
+      level: is_login_failure === true && !isDistributed ? 'warning' : 'error',
     }))
   const passed = `all Citus nodes are reachable${isDistributed ? ', and no move is waiting' : ''}`
   return { warnings, passed: rows.length > 0 && warnings.length === 0 ? [passed] : [] }

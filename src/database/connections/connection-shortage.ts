@@ -5,7 +5,7 @@ import type { DatabaseError } from '../../errors.ts'
 import { isBudgetError } from '../drivers/errors/budget-error.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
 import type { LaneTraits } from './lane-traits.ts'
-import { isLoginRefused, isWriteRefused } from './with-retries.ts'
+import { isLoginFailure, isWriteRejected } from './with-retries.ts'
 
 /**
  * What happens when the server allows a client fewer connections than it has lanes. A lane without
@@ -95,7 +95,7 @@ export function createConnectionShortage({
       releaseSpare = giveUp
     },
     warn(purpose, error) {
-      if (isServerDown(error) || isLoginRefused(error) || isWriteRefused(error)) return
+      if (isServerDown(error) || isLoginFailure(error) || isWriteRejected(error)) return
       // Under the client's own `connections`, lanes are meant to share.
       if (isBudgetError(error)) return
       const isNew = clock.elapsed() - sharedAt > SHORTAGE_RESET_MS

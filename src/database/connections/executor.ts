@@ -54,7 +54,7 @@ export type { Lane, Runner }
  *
  * This folder also handles shortages and failures:
  * - Idle connections are closed, the last one after 100 seconds.
- * - If the server refuses a connection, the lane borrows one from a lane that never waits for the application.
+ * - If the server rejects a connection, the lane borrows one from a lane that never waits for the application.
  * - A connection that has been idle for seconds is checked before use. When one times out, idle connections that have
  *   been silent for as long are dropped too.
  * - If a statement gets no response for three seconds, the client checks its backend over a new connection, and
@@ -86,7 +86,7 @@ export interface Executor {
   sweep(): void
   /**
    * Registers a nonessential connection, such as the one that listens. `giveUp` is called when the
-   * server refuses another connection.
+   * server rejects another connection.
    */
   readonly onStarved: (giveUp: () => boolean) => void
   /** Closes a nonessential connection. False: there is none. */

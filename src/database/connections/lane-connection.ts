@@ -8,11 +8,11 @@ import type { Permit } from './connection-budget.ts'
 import type { ConnectionHealth } from './dead-connections.ts'
 
 /**
- * The connection of one lane. If the server, or a pooler in front of it, refuses one, the lane uses
+ * The connection of one lane. If the server, or a pooler in front of it, rejects one, the lane uses
  * the connection of another lane, and periodically tries again to get its own.
  */
 export interface LaneConnection {
-  /** Rejects if the server refuses a connection and no other lane can lend one. */
+  /** Rejects if the server rejects a connection and no other lane can lend one. */
   get(): Promise<Connection>
   /** The lane's own connection, while it is open. */
   readonly own: Connection | undefined
@@ -89,7 +89,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   let connectingSince = 0
   let backoffMs = INITIAL_BACKOFF_MS
   let backoffUntil = Number.NEGATIVE_INFINITY
-  let refusal: DatabaseError | undefined
+  let rejection: DatabaseError | undefined
   let permit: Permit | undefined
   let borrowsLeft = 0
   let retired: Promise<void> = Promise.resolve()
@@ -113,7 +113,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       current = connection
       wasLost = false
       backoffMs = INITIAL_BACKOFF_MS
-      refusal = undefined
+      rejection = undefined
       borrowsLeft = 0
       // This retires the connection at once if a transaction waits. Those who wait for it still use it.
       permit?.offer(retire)
@@ -123,7 +123,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       backoffUntil = now() + backoffMs
       backoffMs = Math.min(MAX_BACKOFF_MS, backoffMs * 2)
       releasePermit()
-      refusal = error instanceof DatabaseError ? error : undefined
+      rejection = error instanceof DatabaseError ? error : undefined
       throw error
     } finally {
       opening = undefined
@@ -131,7 +131,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   }
 
   /**
-   * The lane's own connection if it opens soon. After a refusal the lane does not wait at all: the
+   * The lane's own connection if it opens soon. After a rejection the lane does not wait at all: the
    * next attempt runs in the background.
    */
   async function ownConnectionSoon(): Promise<Connection | undefined> {
@@ -141,14 +141,14 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
     }
     const own = ownConnection()
     const remainingMs =
-      refusal === undefined ? connectingSince + OWN_CONNECTION_TIMEOUT_MS - now() : 0
+      rejection === undefined ? connectingSince + OWN_CONNECTION_TIMEOUT_MS - now() : 0
     return withTimeout(Math.max(0, remainingMs), own, () => new Error('not yet')).catch(
       () => undefined,
     )
   }
 
   /**
-   * The lane's own connection, when no other can be shared. If the server refuses, the client
+   * The lane's own connection, when no other can be shared. If the server rejects, the client
    * closes a nonessential one and tries again.
    */
   async function onlyOwnConnection(): Promise<Connection> {
@@ -158,7 +158,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       } catch (error) {
         const shared = borrow()
         if (shared !== undefined) return shared
-        if (!isRefused(error) || tries > MAX_CONNECT_RETRIES) throw error
+        if (!isConnectionRejected(error) || tries > MAX_CONNECT_RETRIES) throw error
         if (tries === 1 && !options.makeRoom()) throw error
         await wait(clock, CONNECT_RETRY_DELAY_MS)
       }
@@ -217,7 +217,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       if (own !== undefined) return own
       const shared = borrow()
       if (shared === undefined) return onlyOwnConnection()
-      if (refusal !== undefined) options.onShared(refusal)
+      if (rejection !== undefined) options.onShared(rejection)
       return shared
     },
     get own() {
@@ -269,8 +269,8 @@ async function drain(connection: Connection): Promise<void> {
   }
 }
 
-/** True if the server refused a connection. It may accept one after another was closed. */
-export function isRefused(error: unknown): boolean {
+/** True if the server rejected a connection. It may accept one after another was closed. */
+export function isConnectionRejected(error: unknown): boolean {
   return (
     error instanceof DatabaseError && error.unsent && error.retryable && error.sqlstate !== null
   )

@@ -27,7 +27,7 @@ export function createLanePool(executor: Executor, purpose: Purpose): LanePool {
   const waiting: Waiter[] = []
 
   // How many times in a row no connection could be opened.
-  let refusals = 0
+  let rejections = 0
 
   function release(index: number, isWorking: boolean): void {
     const next = waiting.shift()
@@ -53,12 +53,12 @@ export function createLanePool(executor: Executor, purpose: Purpose): LanePool {
       let isWorking = true
       try {
         const result = await work(executor.lane(purpose, index))
-        refusals = 0
+        rejections = 0
         return result
       } catch (error) {
         isWorking = !hadNoConnection(error)
-        refusals = isWorking ? 0 : refusals + 1
-        if (hadNoConnection(error) && refusals >= MAX_LANES) rejectAll(error)
+        rejections = isWorking ? 0 : rejections + 1
+        if (hadNoConnection(error) && rejections >= MAX_LANES) rejectAll(error)
         throw error
       } finally {
         release(index, isWorking)

@@ -19,7 +19,7 @@ const MAX_BACKOFF_MS = 5_000
 export function createMemberTurns(clock: Clock, signal: AbortSignal): TakeTurn {
   const runExclusive = createMutex()
   let calls = 0
-  let refused: { readonly lastCall: number; readonly error: DatabaseError } | undefined
+  let failedConnect: { readonly lastCall: number; readonly error: DatabaseError } | undefined
   // The backoff is on the machine's timers, like the lock timeout that causes it.
   let locked:
     | { readonly count: number; readonly backoff: Promise<void>; readonly error: unknown }
@@ -39,7 +39,7 @@ export function createMemberTurns(clock: Clock, signal: AbortSignal): TakeTurn {
     const calledAt = clock.elapsed()
     return runExclusive(async () => {
       // Otherwise each waiting call would take a connect timeout of its own.
-      if (refused !== undefined && call <= refused.lastCall) throw refused.error
+      if (failedConnect !== undefined && call <= failedConnect.lastCall) throw failedConnect.error
       for (;;) {
         if (locked !== undefined) {
           await locked.backoff
@@ -52,7 +52,7 @@ export function createMemberTurns(clock: Clock, signal: AbortSignal): TakeTurn {
           return result
         } catch (error) {
           if (error instanceof DatabaseError && error.unsent && error.statement === null)
-            refused = { lastCall: calls, error }
+            failedConnect = { lastCall: calls, error }
           if (!isLockTimeout(error) || isPendingCommit(error)) throw error
           backOff(clock.elapsed() - startedAt, error)
           if (clock.elapsed() - calledAt >= maxWaitMs()) throw error

@@ -4,7 +4,7 @@ import { createMutex } from '../drivers/mutex.ts'
 import type { Permit } from './connection-budget.ts'
 import type { Executor } from './executor.ts'
 import type { DatabaseConnections } from './database-connections.ts'
-import { isRefused } from './lane-connection.ts'
+import { isConnectionRejected } from './lane-connection.ts'
 import { LOCK_TIMEOUT_MS } from './lock-timeout.ts'
 import { createMemberTurns } from './member-turns.ts'
 
@@ -58,7 +58,7 @@ export function createStartSessions(database: DatabaseConnections, signal: Abort
         lockTimeoutMs: LOCK_TIMEOUT_MS,
       })
       const own = await session.catch((error: unknown) => {
-        if (!isRefused(error)) throw error
+        if (!isConnectionRejected(error)) throw error
       })
       usesLane = own === undefined
       return own?.query(each) ?? query(each)

@@ -49,7 +49,7 @@ export function forever(): number {
 }
 
 /**
- * For `isTransient` of long-lived work. A refused login counts too, because it may last only a moment,
+ * For `isTransient` of long-lived work. A failed login counts too, because it may last only a moment,
  * as while a password is rotated. A single call reports it at once instead.
  */
 export function isOutage(error: unknown): boolean {
@@ -62,14 +62,14 @@ export function isOutage(error: unknown): boolean {
 }
 
 /** The server responds, but cannot write: it is read-only, has stopped writes, or its disk is full. */
-export function isWriteRefused(error: unknown): boolean {
+export function isWriteRejected(error: unknown): boolean {
   if (!(error instanceof DatabaseError)) return false
   const { sqlstate, cause } = error
   return sqlstate === READ_ONLY || sqlstate === DISK_FULL || (isObject(cause) && isWriteStop(cause))
 }
 
 /** A new connection fails until an operator acts, for example after a password rotation. */
-export function isLoginRefused(error: unknown): boolean {
+export function isLoginFailure(error: unknown): boolean {
   return error instanceof DatabaseError && error.statement === null && !error.retryable
 }
 
@@ -77,7 +77,7 @@ export function isLoginRefused(error: unknown): boolean {
 export function isUnavailable(error: DatabaseError): boolean {
   const { sqlstate, unsent, outcomeUnknown } = error
   if (sqlstate === null) return isOutage(error)
-  return unsent || outcomeUnknown || endsSession(sqlstate) || isWriteRefused(error)
+  return unsent || outcomeUnknown || endsSession(sqlstate) || isWriteRejected(error)
 }
 
 /** Whether a statement gave up because another transaction holds the lock it needs. */
@@ -109,7 +109,7 @@ export function isOutageOrClientError(error: unknown): boolean {
   return error instanceof DatabaseError && (isOutage(error) || isClientError(error))
 }
 
-/** For lock waiters. Unlike `isOutageOrClientError`, it excludes a refused login. */
+/** For lock waiters. Unlike `isOutageOrClientError`, it excludes a failed login. */
 export function isRetryableOrClientError(error: unknown): boolean {
   return error instanceof DatabaseError && (error.retryable || isClientError(error))
 }

@@ -3,7 +3,7 @@ import type { Query, Row, SessionOptions } from '../database.ts'
 
 /**
  * The settings that Millrace's statements need, whatever the role or the database has set. They are
- * sent when a connection starts. A pooler may refuse or drop them, and settings that are applied
+ * sent when a connection starts. A pooler may reject or drop them, and settings that are applied
  * later would stay on a connection that other clients use next. So each new connection is checked
  * once. If the settings did not arrive, transactions set them for themselves, and a single
  * statement is sent together with those of the planner. If also the defaults
@@ -84,7 +84,7 @@ export const NO_STATEMENT_TIMEOUT: Readonly<Record<string, string>> = {
 
 /**
  * Removes a limit for whole transactions, which a role may have since PostgreSQL 17. Older servers
- * refuse a connection that sends this setting, so it is applied only after the server has shown
+ * reject a connection that sends this setting, so it is applied only after the server has shown
  * that it knows it.
  */
 export const NO_TRANSACTION_TIMEOUT: Readonly<Record<string, string>> = { transaction_timeout: '0' }

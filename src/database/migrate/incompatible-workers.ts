@@ -60,7 +60,7 @@ export async function findIncompatibleWorkers(
 }
 
 /** Throws `MigrationError` if a live worker cannot work with a pending migration. */
-export async function refuseIncompatibleWorkers(
+export async function assertCompatibleWorkers(
   queryable: Queryable,
   upgrade: Upgrade,
 ): Promise<void> {

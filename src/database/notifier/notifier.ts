@@ -19,7 +19,7 @@ import {
   QUEUE_COLUMNS,
 } from './notification-queue.ts'
 import type { NotifyQueue } from './notification-queue.ts'
-import { isRefused } from '../connections/lane-connection.ts'
+import { isConnectionRejected } from '../connections/lane-connection.ts'
 
 /**
  * Receives notifications for a client, over one LISTEN connection. They are hints that a job may be
@@ -201,7 +201,7 @@ class ListeningNotifier implements Notifier {
       if (error instanceof NotListeningError) this.#warn(error.message)
       if (isFullQueue(error)) this.#warn(fillingWarning({ usage: 1 }))
       // Lanes can share a connection, but LISTEN needs its own.
-      if (isRefused(error)) this.#options.executor?.makeRoom('listen')
+      if (isConnectionRejected(error)) this.#options.executor?.makeRoom('listen')
     }
     this.#channelListeners.end(this.#problem)
     return pings > 0

@@ -70,8 +70,8 @@ const CITUS_STANDBY_INTERVAL_MS = 400
 // Both are below `TAKEOVER_DELAY_MS`, so that other clients send nothing.
 const IDLE_INTERVAL_MS = 250
 const MEMBER_IDLE_INTERVAL_MS = 750
-// After an error, or while the server refuses the lease.
-const REFUSED_INTERVAL_MS = 5_000
+// After an error, or while the server rejects the lease.
+const RETRY_INTERVAL_MS = 5_000
 // insufficient_privilege and read_only_sql_transaction
 const CANNOT_WRITE = new Set<string | null>(['42501', '25006'])
 
@@ -137,7 +137,7 @@ export function createRelay(options: RelayOptions): Relay {
   function intervalAfter(state: RelayState): number {
     if (!isCitus()) return state === 'holder' ? HOLDER_INTERVAL_MS : STANDBY_INTERVAL_MS
     if (state === 'holder') return relayInterval(clock.elapsed() - lastHintsAt, idleMs)
-    return state === 'standby' ? CITUS_STANDBY_INTERVAL_MS : REFUSED_INTERVAL_MS
+    return state === 'standby' ? CITUS_STANDBY_INTERVAL_MS : RETRY_INTERVAL_MS
   }
 
   async function run(): Promise<void> {

@@ -11,8 +11,8 @@ import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
 import { readQueues } from '../../queues/statements.ts'
 import { createClaimers } from '../../worker/inspect/claimers.ts'
 import type { Claimers } from '../../worker/inspect/claimers.ts'
-import { refusedWorkers } from '../../worker/presence/heartbeat-statements.ts'
-import type { RefusedWorkerRow } from '../../worker/presence/heartbeat-statements.ts'
+import { failedLogins } from '../../worker/presence/heartbeat-statements.ts'
+import type { FailedLoginRow } from '../../worker/presence/heartbeat-statements.ts'
 import * as statements from './facts-statements.ts'
 import type {
   DueRow,
@@ -75,7 +75,7 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly rateLimited: readonly RateLimitedRow[]
   readonly claimers: Claimers
   /** Live workers whose logins the database refuses. */
-  readonly refusedWorkers: readonly RefusedWorkerRow[]
+  readonly failedLogins: readonly FailedLoginRow[]
   /** The runs of the last hour. */
   readonly runs: readonly FailingKind[]
   /** How many jobs of each kind wait for a retry. Read only if a kind is quiet after failures. */
@@ -174,7 +174,7 @@ export async function readFacts(
     ...ofQueues,
     ...ofFailures,
     ...(await readStalls(runner, now, targetOf)),
-    refusedWorkers: await runner.run(refusedWorkers, {
+    failedLogins: await runner.run(failedLogins, {
       alive_after: ago(WORKER_ALIVE_TTL_MS),
       max_rows: MAX_WORKERS,
     }),

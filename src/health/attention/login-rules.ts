@@ -5,14 +5,14 @@ import type { Finding } from '../finding.ts'
 import type { Facts } from './facts.ts'
 
 /** One finding for all workers, because a finding is identified by its rule and subject. */
-export function refusedLogins(facts: Facts): readonly Finding[] {
-  const { now, refusedWorkers } = facts
-  const [first] = refusedWorkers
+export function failingLogins(facts: Facts): readonly Finding[] {
+  const { now, failedLogins } = facts
+  const [first] = failedLogins
   if (first === undefined) return []
-  const isOne = refusedWorkers.length === 1
-  const names = formatNames(refusedWorkers.map(({ worker }) => worker))
-  const jobs = sum(refusedWorkers.map((each) => each.jobs))
-  const since = Math.min(...refusedWorkers.map((each) => each.since))
+  const isOne = failedLogins.length === 1
+  const names = formatNames(failedLogins.map(({ worker }) => worker))
+  const jobs = sum(failedLogins.map((each) => each.jobs))
+  const since = Math.min(...failedLogins.map((each) => each.since))
   const age = formatAge(Math.max(0, now - since))
   const effect =
     jobs === 0
@@ -34,8 +34,8 @@ export function refusedLogins(facts: Facts): readonly Finding[] {
 /** Replaces the advice for runs that seem to hang, since a timeout does not end a wait for a login. */
 export function withLoginCure(facts: Facts, finding: Finding): Finding {
   const { worker, message } = finding
-  const isRefused = facts.refusedWorkers.some((each) => each.worker === worker)
-  if (!isRefused || !isAboutSlowRuns(finding)) return finding
+  const hasFailedLogins = facts.failedLogins.some((each) => each.worker === worker)
+  if (!hasFailedLogins || !isAboutSlowRuns(finding)) return finding
   return {
     ...finding,
     message: `${message} The database refuses new logins of worker ${worker}, so its runs may be waiting for a transaction.`,

@@ -322,7 +322,7 @@ function cureOf(error: DatabaseError): string {
   if (isBudgetError(error)) return OWN_LIMIT
   if (isPasswordRejected(error)) return WRONG_PASSWORD
   if (sqlstate === null) return NO_RESPONSE
-  return CURES.find(([state]) => sqlstate.startsWith(state))?.[1] ?? REFUSED
+  return CURES.find(([state]) => sqlstate.startsWith(state))?.[1] ?? OTHER_ERROR
 }
 
 const OWN_LIMIT =
@@ -334,7 +334,7 @@ const WRONG_PASSWORD =
 const NO_RESPONSE =
   'Check that the server is running (a full disk can stop it), that host and port are correct, and that no firewall blocks this machine: pg_isready --host <host> --port <port>'
 
-const REFUSED =
+const OTHER_ERROR =
   'The server or its pooler responds, but with an error. Check its log, and the free space on its disks.'
 
 const CURES: readonly (readonly [sqlstate: string, cure: string])[] = [

@@ -6,7 +6,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import {
   forever,
   isOutage,
-  isWriteRefused,
+  isWriteRejected,
   withRetries,
 } from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
@@ -237,7 +237,7 @@ function beginError(error: unknown): unknown {
 /** A database that cannot write lets the transaction begin, so the outage shows as an error of the caller's library. */
 function batchError(error: unknown): unknown {
   const translated = translateError(error, { statement: 'consume', mayHaveApplied: false })
-  return isWriteRefused(translated) ? translated : error
+  return isWriteRejected(translated) ? translated : error
 }
 
 const POOL_TIMEOUTS = new Set(['KnexTimeoutError', 'SequelizeConnectionAcquireTimeoutError'])

@@ -23,7 +23,7 @@ export interface RunPoints extends Pick<CrashScope, 'statements'> {
 }
 
 /** What the runs of a case share. */
-export interface CaseContext extends Pick<CrashScope, 'refuse'> {
+export interface CaseContext extends Pick<CrashScope, 'failUnsupported'> {
   readonly current: Case | undefined
   readonly gate: CaseGate | undefined
   readonly relayPort: number | undefined
@@ -101,7 +101,7 @@ export function createRunPoints(
     hasServer: gate !== undefined,
     // A job never resumes exactly on time.
     now: current?.fault === 'clock' ? () => context.clock.now() + run.number - 1 : undefined,
-    refuse: context.refuse,
+    failUnsupported: context.failUnsupported,
     statements,
     reach,
     log,

@@ -120,20 +120,18 @@ where coalesce(schema_version, 0) < $schema_version::int
 order by worker`,
 )
 
-export interface RefusedWorkerRow {
+export interface FailedLoginRow {
   readonly worker: string
   readonly since: number
   /** How many jobs it holds. */
   readonly jobs: number
 }
 
-// Live workers whose logins are refused: first those that hold jobs, then by the start of the refusals.
-export const refusedWorkers: Statement<
-  { alive_after: string; max_rows: number },
-  RefusedWorkerRow
-> = statement(
-  'refused_workers',
-  `
+// Live workers whose logins fail: first those that hold jobs, then by the start of the failures.
+export const failedLogins: Statement<{ alive_after: string; max_rows: number }, FailedLoginRow> =
+  statement(
+    'failed_logins',
+    `
 select w.worker, (extract(epoch from w.login_refused_at) * 1000)::float8 as since, coalesce(l.jobs, 0)::int4 as jobs
 from ${LIVE_WORKERS} w
 left join (
@@ -142,7 +140,7 @@ left join (
 where w.login_refused_at is not null
 order by l.jobs is null, since, w.worker
 limit $max_rows::int`,
-)
+  )
 
 // How many connections the clients of the live workers may open. One without a budget counts as `$usual`, and as that plus one
 // for each slot if all its handlers use run.transaction.

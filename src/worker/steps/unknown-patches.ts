@@ -13,7 +13,7 @@ import type { ReadStepRow } from './step-statements.ts'
 const REPLAY_DELAY_MS = 2 * SKIP_DELAY_MS
 
 /** By error: the missing patch, and the number of runs since the job last recorded a step. */
-export const refusals: WeakMap<object, { patch: string; runs: number }> = new WeakMap()
+export const missingPatchErrors: WeakMap<object, { patch: string; runs: number }> = new WeakMap()
 
 /** Rejects if a step of an unknown patch may have replaced this at-most-once step. */
 export async function assertNotReplaced(recorder: Recorder, step: Step): Promise<void> {
@@ -27,7 +27,7 @@ export async function assertNotReplaced(recorder: Recorder, step: Step): Promise
     if (delivered === queue.delivered) {
       const rule = `the step ${describeValue(step.name)} is not started, because the job has recorded other steps after the patch ${describeValue(patch)}, which this handler lacks. Keep this option: a worker with the patch can continue the job. If you have removed the patch, restore its call of run.patched().`
       const error = new InvalidOptionError('atMostOnce', true, rule)
-      refusals.set(error, { patch, runs: Math.max(1, recorder.host.run - log.lastRun) })
+      missingPatchErrors.set(error, { patch, runs: Math.max(1, recorder.host.run - log.lastRun) })
       throw error
     }
     delivered = queue.delivered

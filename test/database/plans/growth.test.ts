@@ -21,7 +21,7 @@ const PATHS =
 const SCANS: Readonly<Record<string, string>> = {
   older_workers: 'only `doctor` sends it, and the table has one row for each worker',
   worker_connections: 'the same',
-  refused_workers: 'only the findings send it, and it reads one row for each worker and lease',
+  failed_logins: 'only the findings send it, and it reads one row for each worker and lease',
   enqueue_job_cached: 'it only inserts, and a client with a manual clock never sends it',
   move_postponed: 'only on Citus; plans.test.ts checks that it reads by primary key',
   sweep_queues: 'passes all delayed jobs in the index, but only while seek_queues takes longer',

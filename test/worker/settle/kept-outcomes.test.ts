@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isWriteRefused } from '../../../src/database/connections/with-retries.ts'
+import { isWriteRejected } from '../../../src/database/connections/with-retries.ts'
 import { translateError } from '../../../src/database/drivers/errors/translate-error.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { failingDatabase } from '../../support/failing-database.ts'
@@ -123,5 +123,5 @@ test.each([
 ])('%j is an outage: %s', (fields, isOutage) => {
   const context = { statement: 'settle_runs', mayHaveApplied: true }
   const error = translateError(Object.assign(new Error('failed'), fields), context)
-  expect([isWriteRefused(error), error.retryable]).toEqual([isOutage, isOutage])
+  expect([isWriteRejected(error), error.retryable]).toEqual([isOutage, isOutage])
 })

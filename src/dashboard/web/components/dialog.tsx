@@ -81,7 +81,7 @@ export function FormDialog(props: FormDialogProps): VNode {
   )
 }
 
-/** After a quick refusal, the second click of a double click would confirm a state that the operator has not read. */
+/** After a quick rejection, the second click of a double click would confirm a state that the operator has not read. */
 function ignoreSecondClick(event: MouseEvent): void {
   if (event.detail > 1 && event.target instanceof HTMLButtonElement) event.preventDefault()
 }

@@ -16,8 +16,8 @@ const TIMEOUT_MS = 10_000
 /** For actions, whose outcome is unknown after a timeout, and for large documents. */
 export const LONG_TIMEOUT_MS = 60_000
 
-/** Statuses with which a proxy refuses a request of a viewer who is signed in. */
-const PROXY_REFUSALS: ReadonlySet<number> = new Set([408, 413, 429])
+/** Statuses with which a proxy rejects a request of a viewer who is signed in. */
+const PROXY_REJECTIONS: ReadonlySet<number> = new Set([408, 413, 429])
 
 // A reload would discard the text of an open dialog.
 const SIGNED_OUT = 'you are signed out. Sign in again in another tab, and then try again here'
@@ -89,7 +89,7 @@ async function readJson(response: Response): Promise<unknown> {
       throw new ApiError('failed', 'NO_ANSWER', 'the response was truncated')
     }
   }
-  if (status >= 500 || PROXY_REFUSALS.has(status))
+  if (status >= 500 || PROXY_REJECTIONS.has(status))
     throw new ApiError('failed', String(status), `a proxy responded with ${status}`)
   if (status === 403) throw new ApiError('no-access', 'NO_ACCESS', 'no access')
   throw new ApiError('signed-out', 'SIGNED_OUT', SIGNED_OUT)

@@ -24,7 +24,7 @@ export async function sendAction<T>(path: string, body: object): Promise<T> {
 
 /**
  * Sends an action, and shows the notice that `describe` makes of its response. Rejects if the action fails, so
- * call it from a `FormDialog` or an `ActionButton`. The page is loaded again either way: a refusal or a lost
+ * call it from a `FormDialog` or an `ActionButton`. The page is loaded again either way: a rejection or a lost
  * response also means that it is out of date.
  */
 export async function mutate<T>(

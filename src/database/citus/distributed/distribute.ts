@@ -17,7 +17,7 @@ import {
 import { propagating, requireLayout } from './later-migrations.ts'
 import { layoutComment, readLayout } from './layout.ts'
 import { DISTRIBUTION_MIGRATION, isDistributed } from './mark.ts'
-import { refuse, requireDistributable } from './refusals.ts'
+import { requireDistributable, throwUndistributable } from './preconditions.ts'
 import { preparationSql } from './storage-sql.ts'
 
 export { applyDistributed, propagating } from './later-migrations.ts'
@@ -137,7 +137,10 @@ async function appliedMigrations(
 ): Promise<readonly Migration[]> {
   const version = versionOf(await readHistory(queryable, namespace))
   if (version > versionOf(released))
-    refuse(namespace, `a newer release has migrated it to version ${version}. Use that release.`)
+    throwUndistributable(
+      namespace,
+      `a newer release has migrated it to version ${version}. Use that release.`,
+    )
   return released.filter(({ id }) => id <= version)
 }
 

@@ -17,12 +17,12 @@ export function isRetryable(sqlstate: string): boolean {
 }
 
 /**
- * True if a refused connection, or a session that was ended, may work soon. Full poolers use codes
+ * True if a rejected connection, or a session that was ended, may work soon. Full poolers use codes
  * that PostgreSQL has for internal errors (XX000, 58000), so every code counts as temporary that is
  * not known to be permanent. Poolers use the same codes for an unknown database, which only the
  * message shows.
  */
-export function isTransientRefusal(sqlstate: string, message: string): boolean {
+export function isTransientRejection(sqlstate: string, message: string): boolean {
   if (MENTIONS_PERMANENT.test(message)) return false
   return isRetryable(sqlstate) || !PERMANENT.some((prefix) => sqlstate.startsWith(prefix))
 }

@@ -113,7 +113,7 @@ function configurationAdvice(failure: Failure): TlsAdvice | undefined {
   }
 }
 
-/** Refusals by the server (28000), or by a pooler with a code of its own. */
+/** Rejections by the server (28000), or by a pooler with a code of its own. */
 function loginAdvice(failure: Failure): TlsAdvice | undefined {
   const { error, code, message, settings } = failure
   if (property(error, 'severity') === undefined) return undefined

@@ -34,14 +34,14 @@ interface Entry {
 
 export function createDiskSync(directory: string): DiskSync {
   let isHooked = false
-  let refusal: string | undefined
+  let syncError: string | undefined
   let canSyncFolders = true
 
   // Windows cannot sync folders, and does not need to.
   function ignoreUnsupported(error: unknown, isFolder: boolean): void {
     if (!isUnsupported(error)) throw error
     if (isFolder) canSyncFolders = false
-    else refusal ??= String(error)
+    else syncError ??= String(error)
   }
 
   const syncEntry = ({ path, isFolder }: Omit<Entry, 'stamp'>): Promise<void> =>
@@ -59,7 +59,7 @@ export function createDiskSync(directory: string): DiskSync {
     for (let path = await realpath(directory); path !== dirname(path); path = dirname(path))
       await syncPath(dirname(path), true).catch(() => {})
     // Without the stamps, the next start only takes longer.
-    if (refusal === undefined)
+    if (syncError === undefined)
       await writeFile(stampsPath, entries.map(({ stamp }) => stamp).join('\n')).catch(() => {})
   }
 
@@ -79,7 +79,7 @@ export function createDiskSync(directory: string): DiskSync {
         else fdatasyncSync(nfd)
       } catch (error) {
         // Once such syncs have worked, no code means "unsupported": NFS reports an expired login as EACCES.
-        const hasWorked = isFolder ? canSyncFolders : isHooked && refusal === undefined
+        const hasWorked = isFolder ? canSyncFolders : isHooked && syncError === undefined
         if (hasWorked || !isUnsupported(error)) throw asSyncFailure(error)
         ignoreUnsupported(error, isFolder)
       }
@@ -104,7 +104,7 @@ export function createDiskSync(directory: string): DiskSync {
     extension: createPreRunExtension('millrace-sync', addFsync),
     // Every start syncs `pg_control`, so a working hook has been called.
     unsupportedReason: () =>
-      isHooked ? refusal : 'the installed version of PGlite does not support it',
+      isHooked ? syncError : 'the installed version of PGlite does not support it',
   }
 }
 

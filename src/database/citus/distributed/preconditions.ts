@@ -76,7 +76,7 @@ union select 'consumer ' || consumer from millrace.consumers where lease_ends_at
 order by 1`,
 )
 
-export function refuse({ schema }: Namespace, why: string): never {
+export function throwUndistributable({ schema }: Namespace, why: string): never {
   throw new InvalidOptionError(
     'distribute',
     true,
@@ -92,7 +92,7 @@ export async function requireDistributable(
   const problem =
     (await findClusterProblem(queryable, namespace)) ??
     (await findSchemaProblem(queryable, namespace))
-  if (problem !== undefined) refuse(namespace, problem)
+  if (problem !== undefined) throwUndistributable(namespace, problem)
 }
 
 async function findClusterProblem(
