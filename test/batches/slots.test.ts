@@ -9,7 +9,7 @@ import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 import { firstOutcomes, index, numbers, single, untilRows } from './support.ts'
 
-const refuse: Middleware = ({ input, run }, next) => {
+const rejecting: Middleware = ({ input, run }, next) => {
   if (input === 100) throw new Error('denied')
   return input === 101 ? run.pause({ for: '1h' }) : next()
 }
@@ -74,7 +74,7 @@ test.each(Object.entries(SCENARIOS))(
     await using t = await manualSetup()
     using held = gate()
     const worker = t.mill
-      .worker({ concurrency: 2, ahead: 0, middleware: [refuse] })
+      .worker({ concurrency: 2, ahead: 0, middleware: [rejecting] })
       .handle(probe, () => held.enter('probe'))
       .handleMany(index, never, { size: 4, within: '1m' })
       .handleMany(strictInWorker, never, { size: 4 })

@@ -218,9 +218,9 @@ test('an outage is logged once for all members, and they work again afterwards',
   const schemas = [await freshSchema(), await freshSchema(), await freshSchema()]
   let isDown = false
   const fields = Buffer.from('SFATAL\0C57P03\0Mthe database system is starting up\0\0')
-  const refusal = Buffer.concat([Buffer.from([69, 0, 0, 0, fields.length + 4]), fields])
+  const rejection = Buffer.concat([Buffer.from([69, 0, 0, 0, fields.length + 4]), fields])
   const proxy = await proxyTo(await databaseOfFile(), {
-    refuse: () => (isDown ? refusal : undefined),
+    reject: () => (isDown ? rejection : undefined),
   })
   onTestFinished(() => proxy.close())
   const warnings: string[] = []

@@ -58,7 +58,7 @@ test('the log and a finding name a worker with an old password, until it can log
 
 test('the finding about its overlong run advises a restart instead of a timeout', async () => {
   await using db = await failingDatabase()
-  const { id } = await startWaiting(db, () => db.fail('logins refused'))
+  const { id } = await startWaiting(db, () => db.fail('logins rejected'))
   db.clock.advance(7 * 3_600_000)
   await passUntil(db, async () => (await findingOf(db, 'run-too-long'))?.cure.includes(RESTART))
   expect(await findingOf(db, 'run-too-long')).toMatchObject({
@@ -69,7 +69,7 @@ test('the finding about its overlong run advises a restart instead of a timeout'
 
 test('the finding clears if the worker no longer tries to log in', { tags: ['slow'] }, async () => {
   await using db = await failingDatabase()
-  const { job } = await startWaiting(db, () => db.fail('logins refused'))
+  const { job } = await startWaiting(db, () => db.fail('logins rejected'))
   await db.admin.mill.jobs.cancel(job)
   await passUntil(db, async () => (await findingOf(db))?.level === 'warning')
   await db.repair()

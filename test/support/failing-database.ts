@@ -4,14 +4,14 @@ import { sessionOn } from './migrated.ts'
 import { manualSetup } from './mill.ts'
 import type { ManualSetup } from './mill.ts'
 import { proxyTo } from './proxy.ts'
-import { refusal } from './refusal.ts'
+import { rejection } from './rejection.ts'
 import { watchStatements } from './statements.ts'
 
 export type DatabaseState =
   | 'down'
   | 'read-only'
   | 'disk full'
-  | 'logins refused'
+  | 'logins rejected'
   | 'wrong password'
   | 'switching'
 
@@ -57,11 +57,11 @@ export async function failingDatabase(): Promise<FailingDatabase> {
   let state: DatabaseState | 'up' | 'switched' = 'up'
   const startups: Buffer[] = []
   const proxy = await proxyTo(admin.url, {
-    refuse(startup) {
+    reject(startup) {
       startups.push(startup)
       if (state === 'switched') startup.write(green, startup.indexOf(blue))
-      if (state === 'wrong password') return refusal('password authentication failed', '28P01')
-      return state === 'down' ? refusal('the database system is starting up', '57P03') : undefined
+      if (state === 'wrong password') return rejection('password authentication failed', '28P01')
+      return state === 'down' ? rejection('the database system is starting up', '57P03') : undefined
     },
   })
   const url = new URL(proxy.url)
@@ -87,7 +87,7 @@ export async function failingDatabase(): Promise<FailingDatabase> {
       await statements.quiet(20)
       state = next
       if (next === 'disk full') await sql.query(FILL_DISK)
-      else if (next === 'logins refused') await sql.query(`alter role ${blue} nologin`)
+      else if (next === 'logins rejected') await sql.query(`alter role ${blue} nologin`)
       else if (next !== 'wrong password') {
         if (next !== 'down')
           await sql.query(`alter role ${blue} set default_transaction_read_only = on`)

@@ -9,7 +9,7 @@ export interface Library {
   readonly attempts: number
   /** Those that are open. */
   readonly open: number
-  refuse(error: Error | undefined): void
+  reject(error: Error | undefined): void
   /** Delivers nothing from now on, as a pooler does. */
   dropsNotifications: boolean
   isHalfOpen: boolean
@@ -25,7 +25,7 @@ const MORE_CHANNELS = { add: nothing, remove: nothing }
 export function createListeningLibrary(): Library {
   const live = new Set<ListenHandlers>()
   let attempts = 0
-  let refusal: Error | undefined
+  let rejection: Error | undefined
   const notify = (payload: string) => {
     if (!self.dropsNotifications) for (const handlers of live) handlers.onNotification(payload)
   }
@@ -62,7 +62,7 @@ export function createListeningLibrary(): Library {
     connect: async () => prover,
     listen: async (_channel, handlers) => {
       attempts += 1
-      if (refusal !== undefined) throw refusal
+      if (rejection !== undefined) throw rejection
       live.add(handlers)
       return listening(handlers)
     },
@@ -77,8 +77,8 @@ export function createListeningLibrary(): Library {
     get open() {
       return live.size
     },
-    refuse: (error) => {
-      refusal = error
+    reject: (error) => {
+      rejection = error
     },
     dropsNotifications: false,
     isHalfOpen: false,

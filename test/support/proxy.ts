@@ -42,7 +42,7 @@ export interface Proxy extends AsyncDisposable {
 
 export interface ProxyOptions {
   /** Gets the first message of a client. May return a response to send instead of connecting it. */
-  readonly refuse?: ((startup: Buffer) => Buffer | undefined) | undefined
+  readonly reject?: ((startup: Buffer) => Buffer | undefined) | undefined
   /** Sees all data after the first message. */
   readonly onData?: ((from: 'client' | 'server', data: Buffer) => void) | undefined
 }
@@ -79,9 +79,9 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   const listener = createServer((client) => {
     connections += 1
     track(client).once('data', (startup: Buffer) => {
-      const refusal = options.refuse?.(startup)
-      if (refusal !== undefined) {
-        client.end(refusal)
+      const rejection = options.reject?.(startup)
+      if (rejection !== undefined) {
+        client.end(rejection)
         return
       }
       const upstream = track(connect(Number(server.port), server.hostname))

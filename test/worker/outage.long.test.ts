@@ -63,7 +63,7 @@ test('when all server processes are ended under load again and again, the worker
 test('a worker resumes within two seconds after a long outage', async () => {
   await using t = await manualReplicas()
   let isDown = false
-  await using proxy = await proxyTo(t.url, { refuse: () => (isDown ? Buffer.alloc(0) : undefined) })
+  await using proxy = await proxyTo(t.url, { reject: () => (isDown ? Buffer.alloc(0) : undefined) })
   // A listener that reconnects would wake the worker, and hide a long backoff.
   await using proxied = await t.join({ url: proxy.url, wake: 'poll' })
   await proxied

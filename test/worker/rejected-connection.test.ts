@@ -4,7 +4,7 @@ import { defineJob, typed } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
 import { setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
-import { refusal } from '../support/refusal.ts'
+import { rejection } from '../support/rejection.ts'
 import { watchStatements } from '../support/statements.ts'
 
 const pay = defineJob('pay', {
@@ -16,13 +16,13 @@ const pay = defineJob('pay', {
 const FULL = '(EMAXCONNSESSION) max clients reached in session mode'
 
 test.each(['53300', 'XX000', '58000'])(
-  'a pooler that refuses the connection of settlements once, with %s, costs no run its success',
+  'a pooler that rejects the connection of settlements once, with %s, costs no run its success',
   async (code) => {
     await using bench = await setup()
-    let refusals = 1
-    const refuse = (startup: Buffer): Buffer | undefined =>
-      startup.includes('millrace settle') && refusals-- > 0 ? refusal(FULL, code) : undefined
-    await using proxy = await proxyTo(bench.url, { refuse })
+    let rejections = 1
+    const reject = (startup: Buffer): Buffer | undefined =>
+      startup.includes('millrace settle') && rejections-- > 0 ? rejection(FULL, code) : undefined
+    await using proxy = await proxyTo(bench.url, { reject })
     await using proxied = await setup({ database: proxy.url, schema: bench.schema })
     const worker = proxied.mill.worker().handle(pay, (paid) => ({ paid }))
     await worker.start()
@@ -36,25 +36,25 @@ test.each(['53300', 'XX000', '58000'])(
 )
 
 test.each(['53300', 'XX000', '58000'])(
-  'an enqueue whose connection is refused with %s is retried',
+  'an enqueue whose connection is rejected with %s is retried',
   async (code) => {
-    let refusals = 0
-    const refuse = (): Buffer | undefined => (refusals-- > 0 ? refusal(FULL, code) : undefined)
+    let rejections = 0
+    const reject = (): Buffer | undefined => (rejections-- > 0 ? rejection(FULL, code) : undefined)
     await using bench = await setup()
-    await using proxy = await proxyTo(bench.url, { refuse })
+    await using proxy = await proxyTo(bench.url, { reject })
     await using proxied = await setup({ database: proxy.url, schema: bench.schema })
-    refusals = 2
+    rejections = 2
     proxy.reset()
     expect(await proxied.mill.enqueue(pay, 5)).toMatchObject({ outcome: 'inserted' })
   },
 )
 
-test('an enqueue whose password is refused fails at once', async () => {
+test('an enqueue whose password is rejected fails at once', async () => {
   let isChanged = false
   const message = 'password authentication failed for user "app"'
   await using bench = await setup()
   await using proxy = await proxyTo(bench.url, {
-    refuse: () => (isChanged ? refusal(message, '28P01') : undefined),
+    reject: () => (isChanged ? rejection(message, '28P01') : undefined),
   })
   await using proxied = await setup({ database: proxy.url, schema: bench.schema })
   isChanged = true

@@ -70,7 +70,7 @@ async function workUntilCrash(
   events: number,
 ): Promise<boolean> {
   let left = events
-  await using proxy = await proxyTo(url, { refuse: () => (left > 0 ? undefined : Buffer.of()) })
+  await using proxy = await proxyTo(url, { reject: () => (left > 0 ? undefined : Buffer.of()) })
   await using mill = await open(proxy.url, { logger: false })
   function count(context: unknown): void {
     if (!WRITES.test(Object(context).statement)) return

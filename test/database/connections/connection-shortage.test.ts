@@ -45,14 +45,14 @@ test('a shortage of connections is logged once while it lasts, and the next one 
     lanes: new Map(),
   })
   const facts = { sqlstate: '53300', statement: null, retryable: true, outcomeUnknown: false }
-  const refused = new DatabaseError('too many connections', facts)
+  const rejected = new DatabaseError('too many connections', facts)
   for (let minutes = 0; minutes < 60; minutes += 5) {
-    warn('read', refused)
+    warn('read', rejected)
     clock.advance(300_000)
   }
   expect(logged.messages).toHaveLength(1)
   clock.advance(3_600_000)
-  warn('read', refused)
+  warn('read', rejected)
   expect(logged.messages).toHaveLength(2)
 })
 

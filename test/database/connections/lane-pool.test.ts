@@ -4,7 +4,7 @@ import { DatabaseError } from '../../../src/errors.ts'
 import { executorOn } from '../../support/executor.ts'
 import { manualSetup } from '../../support/mill.ts'
 
-const REFUSED = { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false }
+const REJECTED = { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false }
 
 test('if no connection can be opened, all waiting statements fail together, and later ones are served', async () => {
   await using t = await manualSetup()
@@ -15,7 +15,7 @@ test('if no connection can be opened, all waiting statements fail together, and 
     pool.run(async () => {
       tries += 1
       await Promise.resolve()
-      throw new DatabaseError('no connection', REFUSED)
+      throw new DatabaseError('no connection', REJECTED)
     }),
   )
   const results = await Promise.allSettled(calls)

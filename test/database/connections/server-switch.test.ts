@@ -18,10 +18,10 @@ const report = defineJob('report', { lease: '1h', timeout: '1h' })
 const schema = 'millrace'
 
 // Open sessions ignore `alter database`, and `alter system` would affect other tests.
-const REFUSE_WRITES = `
-  create function refuse() returns trigger language plpgsql as 'begin raise read_only_sql_transaction; end';
-  create trigger refuse before insert on millrace.jobs execute function refuse();
-  create trigger refuse before insert or update on millrace.workers execute function refuse()`
+const REJECT_WRITES = `
+  create function reject() returns trigger language plpgsql as 'begin raise read_only_sql_transaction; end';
+  create trigger reject before insert on millrace.jobs execute function reject();
+  create trigger reject before insert or update on millrace.workers execute function reject()`
 
 /** Two databases stand for the servers, and a proxy for their address. */
 async function setupServers() {
@@ -29,7 +29,7 @@ async function setupServers() {
   const green = await freshDatabase(DEFAULT_TEMPLATE)
   let current = blue
   const address = await proxyTo(blue.url, {
-    refuse: (startup) => void startup.write(current.name, startup.indexOf(blue.name)),
+    reject: (startup) => void startup.write(current.name, startup.indexOf(blue.name)),
   })
   return {
     blue,
@@ -61,7 +61,7 @@ test('mill.listen continues if its test notification reaches the other server', 
   await runSql(blue.url, `alter database ${blue.name} set default_transaction_read_only = on`)
   let probes = 0
   await using address = await proxyTo(green.url, {
-    refuse(startup) {
+    reject(startup) {
       if (startup.includes('wake-up proof') && (probes += 1) === 2)
         startup.write(blue.name, startup.indexOf(green.name))
       return undefined
@@ -90,7 +90,7 @@ describe.each([
     const { blue, address } = servers
     await using mill = await open(databaseAt(address.url), { logger: false })
     const old = await mill.enqueue(report)
-    await runSql(blue.url, REFUSE_WRITES)
+    await runSql(blue.url, REJECT_WRITES)
     const blocker = new Client(blue.url)
     await blocker.connect()
     await blocker.query('begin; lock table millrace.leases')
@@ -128,7 +128,7 @@ describe.each([
       await producer.mill.enqueue(report)
 
       servers.switchAddress()
-      await runSql(blue.url, REFUSE_WRITES)
+      await runSql(blue.url, REJECT_WRITES)
       const listensToBlue = () => hasSession(blue.url, "application_name = 'millrace listen'")
       await advanceUntil(t, 2_000, async () => !(await listensToBlue()))
       await advanceUntil(t, 20, () => runs === 1 && messages.length === 1)
@@ -198,7 +198,7 @@ describe.each([
       })
       const { id } = await mill.enqueue(report)
       await mill.jobs.get(id)
-      await runSql(servers.blue.url, REFUSE_WRITES)
+      await runSql(servers.blue.url, REJECT_WRITES)
       const readers = Array.from({ length: 8 }, async () => {
         while ((await mill.jobs.get(id)) !== null);
       })

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { createEngine } from '../../../src/database/connect.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { proxyTo } from '../../support/proxy.ts'
-import { refusal } from '../../support/refusal.ts'
+import { rejection } from '../../support/rejection.ts'
 import { OPTIONS, query } from './fixture.ts'
 
 const JIT = "select current_setting('jit') as jit"
@@ -11,12 +11,12 @@ const JIT = "select current_setting('jit') as jit"
 /** Like Supabase's pooler, it accepts a token only if the last value of `jit` asks for that. */
 function requireJit(startup: Buffer): Buffer | undefined {
   const values = [...startup.toString().matchAll(/jit\W(\w+)/g)].map(([, value]) => value)
-  return values.at(-1) === 'true' ? undefined : refusal('password authentication failed', '28P01')
+  return values.at(-1) === 'true' ? undefined : rejection('password authentication failed', '28P01')
 }
 
-function refuseSettings(startup: Buffer): Buffer | undefined {
+function rejectSettings(startup: Buffer): Buffer | undefined {
   return startup.includes('statement_timeout')
-    ? refusal('unsupported parameter')
+    ? rejection('unsupported parameter')
     : requireJit(startup)
 }
 
@@ -27,7 +27,7 @@ describe.each([
   ['postgres.js with a parameter', (url: string) => postgres(url, { connection: { jit: 'true' } })],
 ])('%s', (_, withJit) => {
   test("the login gets the caller's jit, and only our own sessions then turn it off", async () => {
-    await using proxy = await proxyTo(await databaseOfFile(), { refuse: requireJit })
+    await using proxy = await proxyTo(await databaseOfFile(), { reject: requireJit })
     await using engine = await createEngine(withJit(proxy.url))
     const session = await engine.connect(OPTIONS)
     // `execute` sends no settings, so it sees those of the session.
@@ -38,7 +38,7 @@ describe.each([
   })
 
   test('behind a pooler, JIT is off only during our statements', async () => {
-    await using proxy = await proxyTo(await databaseOfFile(), { refuse: refuseSettings })
+    await using proxy = await proxyTo(await databaseOfFile(), { reject: rejectSettings })
     await using engine = await createEngine(withJit(proxy.url))
     const session = await engine.connect(OPTIONS)
     expect(await session.query(query(JIT))).toEqual([{ jit: 'off' }])

@@ -6,7 +6,7 @@ import { createNodePostgresEngine } from '../../../src/database/drivers/node-pos
 import { createPostgresJsEngine } from '../../../src/database/drivers/postgres-js/postgres-js.ts'
 import { type FreshDatabase, freshDatabase } from '../../support/database.ts'
 import { proxyTo } from '../../support/proxy.ts'
-import { refusal } from '../../support/refusal.ts'
+import { rejection } from '../../support/rejection.ts'
 import { runSql } from '../../support/sql.ts'
 import { failure, query } from './fixture.ts'
 
@@ -21,9 +21,9 @@ const READ_SETTINGS = query(`select ${SETTINGS} as settings`)
 const POSTGRES_JS = new URL('../../../node_modules/postgres/package.json', import.meta.url)
 const { version: postgresJsVersion } = JSON.parse(readFileSync(POSTGRES_JS, 'utf8'))
 
-function refuse(startup: Buffer): Buffer | undefined {
+function reject(startup: Buffer): Buffer | undefined {
   if (!startup.includes('statement_timeout')) return undefined
-  return refusal('unsupported startup parameter: options')
+  return rejection('unsupported startup parameter: options')
 }
 
 let database: FreshDatabase
@@ -33,7 +33,7 @@ beforeAll(async () => {
   database = await freshDatabase()
   await runSql(database.url, `alter database ${database.name} set jit = on`)
   // Like a current PgBouncer, it takes no settings and keeps prepared statements.
-  pooler = await proxyTo(database.url, { refuse })
+  pooler = await proxyTo(database.url, { reject })
 })
 afterAll(async () => {
   await pooler.close()

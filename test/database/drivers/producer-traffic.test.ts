@@ -10,7 +10,7 @@ import { type FreshDatabase, freshDatabase } from '../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../support/migrated-template.ts'
 import { NOON } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
-import { refusal } from '../../support/refusal.ts'
+import { rejection } from '../../support/rejection.ts'
 
 const mail = defineJob('mail')
 const SETTING = /set_config.{0,30}|\bset local.{0,30}/g
@@ -22,14 +22,14 @@ beforeAll(async () => {
 })
 afterAll(() => database.drop())
 
-/** Records what clients send after the handshake. As a pooler, it refuses settings like RDS Proxy. */
+/** Records what clients send after the handshake. As a pooler, it rejects settings like RDS Proxy. */
 async function recordTraffic(route: 'direct' | 'pooler') {
   const requests: string[] = []
   let isWaiting = false
   const proxy = await proxyTo(database.url, {
-    refuse: (startup) =>
+    reject: (startup) =>
       route === 'pooler' && startup.includes('statement_timeout')
-        ? refusal('unsupported startup parameter: options')
+        ? rejection('unsupported startup parameter: options')
         : undefined,
     onData(from, data) {
       if (from === 'client') requests.push(`${isWaiting ? requests.pop() : ''}${String(data)}`)

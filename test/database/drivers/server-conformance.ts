@@ -4,14 +4,14 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { Engine, Queryable } from '../../../src/database/database.ts'
 import { databaseUrl, freshDatabase, type FreshDatabase } from '../../support/database.ts'
 import { proxyTo } from '../../support/proxy.ts'
-import { refusal } from '../../support/refusal.ts'
+import { rejection } from '../../support/rejection.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { failure, OPTIONS, query } from './fixture.ts'
 import { roleTimeouts } from './role-timeouts.ts'
 import { serverFailures } from './server-failures.ts'
 
-/** What a driver for a real server must also do: roles have settings of their own, poolers refuse ours. */
+/** What a driver for a real server must also do: roles have settings of their own, poolers reject ours. */
 export function serverConformance(engineOn: (url: string) => Engine): void {
   let database: FreshDatabase
 
@@ -156,7 +156,7 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
       await expect.poll(openHandles).toBe(before)
     })
 
-    test('is refused by a closed engine', async () => {
+    test('is rejected by a closed engine', async () => {
       const engine = engineOn(database.url)
       await engine.close()
       expect(await failure(engine.connect(OPTIONS))).toMatchObject({ retryable: false })
@@ -165,12 +165,12 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
 
   describe('poolers and standbys', () => {
     test.each([
-      ['PgBouncer', refuseSettings],
+      ['PgBouncer', rejectSettings],
       ['RDS Proxy', takeNoOptions],
     ])(
-      'if a pooler refuses our settings, the client connects without them: %s',
-      async (_, refuse) => {
-        await using proxy = await proxyTo(database.url, { refuse })
+      'if a pooler rejects our settings, the client connects without them: %s',
+      async (_, reject) => {
+        await using proxy = await proxyTo(database.url, { reject })
         await using engine = engineOn(proxy.url)
         const session = await engine.connect(OPTIONS)
         const seqscan = query(
@@ -184,9 +184,9 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
     )
 
     test('if a pooler is out of connections, the client does not drop its settings', async () => {
-      let refusals = 1
-      const refuse = () => (refusals-- > 0 ? refusal('no more connections allowed') : undefined)
-      await using proxy = await proxyTo(database.url, { refuse })
+      let rejections = 1
+      const reject = () => (rejections-- > 0 ? rejection('no more connections allowed') : undefined)
+      await using proxy = await proxyTo(database.url, { reject })
       await using engine = engineOn(proxy.url)
       const seqscan = query(
         "select reset_val as seqscan from pg_settings where name = 'enable_seqscan'",
@@ -293,15 +293,15 @@ function openHandles(): number {
 }
 
 // PgBouncer's error for a startup packet with unknown parameters.
-function refuseSettings(startup: Buffer): Buffer | undefined {
+function rejectSettings(startup: Buffer): Buffer | undefined {
   if (!startup.includes('enable_seqscan')) return undefined
-  return refusal('unsupported startup parameter: options')
+  return rejection('unsupported startup parameter: options')
 }
 
 // Amazon's RDS Proxy accepts no `options` and no other settings.
 function takeNoOptions(startup: Buffer): Buffer | undefined {
   if (!startup.includes('enable_seqscan')) return undefined
-  return refusal('Feature not supported: there are no command-line options.', '0A000')
+  return rejection('Feature not supported: there are no command-line options.', '0A000')
 }
 
 /** The page faults of a large statement on a warm connection. */

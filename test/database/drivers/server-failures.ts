@@ -204,7 +204,7 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
     })
 
     test('a server that accepts connections and closes them is a retryable error, and is not tried in a loop', async () => {
-      await using proxy = await proxyTo(database.url, { refuse: () => Buffer.alloc(0) })
+      await using proxy = await proxyTo(database.url, { reject: () => Buffer.alloc(0) })
       await using engine = engineOn(proxy.url)
       expect(await failure(engine.connect(OPTIONS))).toMatchObject({ retryable: true })
       expect(proxy.connections).toBe(1)

@@ -54,7 +54,7 @@ test.each([
   ['28000', 'no pg_hba.conf entry', false],
   ['3D000', 'database "shop" does not exist', false],
   ['42501', 'permission denied for database "shop"', false],
-])('a connection refused with %s, %s: retryable %s', (code, message, retryable) => {
+])('a connection rejected with %s, %s: retryable %s', (code, message, retryable) => {
   const connecting = { statement: null, mayHaveApplied: false }
   const error = translateError(coded(code, message), connecting)
   expect(error).toMatchObject({ retryable, outcomeUnknown: false, unsent: true })
@@ -64,11 +64,11 @@ test.each([
 test.each([
   ['08P01', 'server login has been failing, cached error: password authentication failed'],
   ['28P01', 'password authentication failed for user "app"'],
-])('a settlement that a pooler refuses with %s, %s is retried', (code, message) => {
-  const refused = (): Error => Object.assign(coded(code, message), { severity: 'FATAL' })
-  const alone = translateError(refused(), { statement: 'settle_runs', mayHaveApplied: true })
+])('a settlement that a pooler rejects with %s, %s is retried', (code, message) => {
+  const rejected = (): Error => Object.assign(coded(code, message), { severity: 'FATAL' })
+  const alone = translateError(rejected(), { statement: 'settle_runs', mayHaveApplied: true })
   expect(alone).toMatchObject({ outcomeUnknown: true, unsent: false })
-  const inTransaction = translateError(refused(), { statement: 'begin', mayHaveApplied: false })
+  const inTransaction = translateError(rejected(), { statement: 'begin', mayHaveApplied: false })
   expect(inTransaction).toMatchObject({ outcomeUnknown: false, unsent: true })
   expect([alone, inTransaction].map(isRetryableWhileLeased)).toEqual([true, true])
 })

@@ -79,7 +79,7 @@ test('the backoff doubles up to a minute, with jitter, and never ends', async ()
   const waits: number[] = []
   const { clock, library, notifier } = setup(
     () => 1,
-    (refusing) => refusing.refuse(new Error('LISTEN is not supported')),
+    (rejecting) => rejecting.reject(new Error('LISTEN is not supported')),
   )
   for (let attempt = 1; attempt <= 10; attempt += 1) {
     await until(() => library.attempts === attempt && clock.timers === 1)
@@ -176,7 +176,7 @@ test('a connection that is lost soon leads to a longer backoff, one that lasted 
 test('close ends the connection and the timers at any moment, and may be called twice', async () => {
   const waiting = setup()
   await until(() => waiting.notifier.isListening && waiting.clock.timers === 1)
-  const backingOff = setup(undefined, (refusing) => refusing.refuse(new Error('no')))
+  const backingOff = setup(undefined, (rejecting) => rejecting.reject(new Error('no')))
   await until(() => backingOff.clock.timers === 1)
   const starting = setup()
   for (const fixture of [waiting, backingOff, starting]) {

@@ -4,7 +4,7 @@ import type { Random } from '../random.ts'
 import type { ProcessGroup, GroupMember, InjectedFault } from './process-group.ts'
 import { injectFault } from './process-group.ts'
 import { LEASE_MS } from './kinds.ts'
-import { randomRefusal } from './refusals.ts'
+import { randomRejection } from './rejections.ts'
 
 /**
  * Injects a fault. It draws its random numbers first, so that they depend only on the seed and not
@@ -81,15 +81,15 @@ export function processFaults({
     onOneProcess('cut', () => async (member) => {
       member.proxy.reset()
     }),
-    onOneProcess('refuse', (random) => {
-      const [response, ms] = [randomRefusal(random), between(random, 500, 4_000)]
+    onOneProcess('reject', (random) => {
+      const [response, ms] = [randomRejection(random), between(random, 500, 4_000)]
       // Either resets the open connections too, or affects only new ones.
       const hitsAllConnections = random() < 0.5
       return async (member) => {
-        member.refuse(response)
+        member.reject(response)
         if (hitsAllConnections) member.proxy.reset()
         await pause(ms)
-        member.refuse(undefined)
+        member.reject(undefined)
       }
     }),
     onOneProcess('delay', (random) => {

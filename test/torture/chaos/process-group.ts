@@ -46,8 +46,8 @@ export interface GroupMember {
   readonly proxy: Proxy
   /** That one, and those to `otherUrls`. */
   readonly proxies: readonly Proxy[]
-  /** Refuses each new connection with this response from now on. Undefined accepts connections again. */
-  refuse(response: Buffer | undefined): void
+  /** Rejects each new connection with this response from now on. Undefined accepts connections again. */
+  reject(response: Buffer | undefined): void
 }
 
 export interface ProcessGroupOptions {
@@ -97,8 +97,8 @@ export function createProcessGroup(url: string, options: ProcessGroupOptions): P
     // Before the first await, because several may start at the same time.
     const index = startedCount
     startedCount += 1
-    let refusal: Buffer | undefined
-    const proxy = await proxyTo(url, { refuse: () => refusal })
+    let rejection: Buffer | undefined
+    const proxy = await proxyTo(url, { reject: () => rejection })
     const proxies = new Map([[url, proxy]])
     for (const other of options.otherUrls ?? []) {
       if (!proxies.has(other)) proxies.set(other, await proxyTo(other))
@@ -117,8 +117,8 @@ export function createProcessGroup(url: string, options: ProcessGroupOptions): P
       role === 'worker' ? { ...own, ...options.worker?.settings } : { ...own, ...production }
     const program = role === 'worker' && options.worker ? options.worker.program : PROGRAMS[role]
     const process = await startProcess(program, settings, { shiftMs, folder })
-    const refuse = (response: Buffer | undefined): void => void (refusal = response)
-    const member = { role, process, proxy, proxies: [...proxies.values()], refuse }
+    const reject = (response: Buffer | undefined): void => void (rejection = response)
+    const member = { role, process, proxy, proxies: [...proxies.values()], reject }
     members.add(member)
     void watch(member)
   }

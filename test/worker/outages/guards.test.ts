@@ -118,7 +118,7 @@ test('a lock that an outage has cost is no failure', async () => {
 
 test('workers that cannot log in repeat no job', { tags: ['slow'] }, async () => {
   await assertResults(
-    { state: 'logins refused', exceeds: 'timeout', workers: 'beside another affected worker' },
+    { state: 'logins rejected', exceeds: 'timeout', workers: 'beside another affected worker' },
     {
       'by default': ['transaction', 'throws', 'default', PAID_ONCE],
       'with two crashes': ['transaction', 'throws', 'two crashes', PAID_ONCE],

@@ -6,7 +6,7 @@ import { summaryOf, violationsOf } from './properties.ts'
 import { LENGTHS, runTrial, WORKERS } from './trial.ts'
 import type { Trial } from './trial.ts'
 
-const STATES: readonly DatabaseState[] = ['read-only', 'down', 'logins refused', 'disk full']
+const STATES: readonly DatabaseState[] = ['read-only', 'down', 'logins rejected', 'disk full']
 
 // Each outage meets every write with all limits. The rotations cover all other pairs.
 const TRIALS = keysOf(LENGTHS).flatMap((exceeds, row) =>

@@ -44,7 +44,7 @@ const PROPERTIES: Record<string, (comparison: Comparison) => boolean> = {
 
   'the job ends, and until then the log says why not': ({ job, outage, trial }) => {
     const isExplanation = ({ cause, worker, message }: Trial['warnings'][number]) =>
-      outage.state === 'logins refused'
+      outage.state === 'logins rejected'
         ? String(worker).includes(trial.worker) && String(message).includes('restart')
         : cause !== undefined
     const hasEnded = job.state === 'completed' || job.state === 'dead'

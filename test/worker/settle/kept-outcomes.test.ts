@@ -13,11 +13,11 @@ const pay = defineJob('pay', { input: typed<string>(), result: typed<string>(), 
 const mail = defineJob('mail', { lease: '6s' })
 
 /** Makes the trigger of a full disk raise another error. */
-async function refuseWith({ admin }: FailingDatabase, sqlstate: string, condition: string) {
+async function rejectWith({ admin }: FailingDatabase, sqlstate: string, condition: string) {
   await admin.sql.query(`
     create or replace function check_disk() returns trigger language plpgsql as $$ begin
       if exists (select from ${admin.schema}.full_disk) and ${condition} then
-        raise 'refused' using errcode = '${sqlstate}';
+        raise 'rejected' using errcode = '${sqlstate}';
       end if;
       return new;
     end $$`)
@@ -49,7 +49,7 @@ for (const sqlstate of ['XX000', '54000', '53200', '57014', '58030', 'P0001']) {
       const names = ['plain', 'with a follow-up']
       const jobs = await db.mill.enqueueMany(pay, names)
       await until(() => running.now === 2)
-      await refuseWith(db, sqlstate, 'true')
+      await rejectWith(db, sqlstate, 'true')
       await db.fail('disk full')
       running.open()
       for (let second = 0; second < 14; second += 1) await db.pass(1).then(db.idle)
@@ -76,7 +76,7 @@ for (const sqlstate of ['53200', '42501', 'XX000']) {
       await db.mill.enqueueMany(pay, ['a', 'b'])
       await until(() => running.now === 3)
       const isBad = `tg_table_name = 'finished' and to_jsonb(new) @> '{"job_id":"${id}"}' and to_jsonb(new)->>'state' <> 'cancelled'`
-      await refuseWith(db, sqlstate, isBad)
+      await rejectWith(db, sqlstate, isBad)
       await db.fail('disk full')
       running.open()
       await passUntil(db, () => hasCompleted(db, 2))
@@ -104,7 +104,7 @@ for (const sqlstate of ['XX000', '53200']) {
         .worker()
         .handle(mail, () => {})
         .start()
-      await refuseWith(db, sqlstate, 'true')
+      await rejectWith(db, sqlstate, 'true')
       await db.fail('disk full')
       await passUntil(db, async () => db.sent('recover_runs') > 1)
       await db.repair()
