@@ -7,8 +7,8 @@ import { readSource, type SourceFile } from './support/source-file.ts'
 
 /**
  * Imports point downwards only. One row per folder or top-level file: what it may import besides
- * itself and `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` reach the database
- * through `index.ts` alone. The linter checks cycles, file lengths and the case of file names.
+ * itself and `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` may not import
+ * `database`. The linter checks cycles, file lengths and the case of file names.
  */
 const DOMAINS = [
   'core',
