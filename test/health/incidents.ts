@@ -10,7 +10,7 @@ import {
 } from 'millrace'
 import type { Handlers, JobKind, Schema } from 'millrace'
 import type { TestMill } from 'millrace/testing'
-import type { Rule } from '../../src/health/rules.ts'
+import type { Rule } from '../../src/core/finding-rules.ts'
 import { until } from '../support/until.ts'
 
 export interface Scene {
@@ -195,8 +195,10 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     minutes: 150,
     async cause({ mill }) {
       await mill.enqueue(task)
-      const refused = defineHandlers().handle(task, () => Promise.reject(new RateLimited('20m')))
-      await mill.drain(refused, { for: '150m' })
+      const rateLimited = defineHandlers().handle(task, () =>
+        Promise.reject(new RateLimited('20m')),
+      )
+      await mill.drain(rateLimited, { for: '150m' })
     },
     shows: 'rate limited',
     alert: 'AlwaysRateLimited',

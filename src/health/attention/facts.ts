@@ -11,8 +11,8 @@ import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
 import { readQueues } from '../../queues/statements.ts'
 import { createClaimers } from '../../worker/inspect/claimers.ts'
 import type { Claimers } from '../../worker/inspect/claimers.ts'
-import { refusedWorkers } from '../../worker/presence/heartbeat-statements.ts'
-import type { RefusedWorkerRow } from '../../worker/presence/heartbeat-statements.ts'
+import { failedLogins } from '../../worker/presence/heartbeat-statements.ts'
+import type { FailedLoginRow } from '../../worker/presence/heartbeat-statements.ts'
 import * as statements from './facts-statements.ts'
 import type {
   DueRow,
@@ -27,8 +27,8 @@ import { deadKinds } from './dead-statements.ts'
 import type { DeadJobsRow } from './dead-statements.ts'
 import { readFailingKinds } from './failing-kinds.ts'
 import type { FailingKind } from './failing-kinds.ts'
-import { groupsWithJobs, refusedQueues } from './hold-statements.ts'
-import type { RefusedRow } from './hold-statements.ts'
+import { groupsWithJobs, rateLimitedQueues } from './hold-statements.ts'
+import type { RateLimitedRow } from './hold-statements.ts'
 import { findHiddenKinds } from '../../jobs/stats/hidden-kinds.ts'
 import { idPrefixAt } from '../../core/id.ts'
 import { isQuietAfterFailures } from './failure-rate.ts'
@@ -72,10 +72,10 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly growing: readonly GrowingQueueRow[]
   /** Paused groups that have due jobs, and long holds. */
   readonly stopped: readonly StoppedRow[]
-  readonly refused: readonly RefusedRow[]
+  readonly rateLimited: readonly RateLimitedRow[]
   readonly claimers: Claimers
   /** Live workers whose logins the database refuses. */
-  readonly refusedWorkers: readonly RefusedWorkerRow[]
+  readonly failedLogins: readonly FailedLoginRow[]
   /** The runs of the last hour. */
   readonly runs: readonly FailingKind[]
   /** How many jobs of each kind wait for a retry. Read only if a kind is quiet after failures. */
@@ -174,7 +174,7 @@ export async function readFacts(
     ...ofQueues,
     ...ofFailures,
     ...(await readStalls(runner, now, targetOf)),
-    refusedWorkers: await runner.run(refusedWorkers, {
+    failedLogins: await runner.run(failedLogins, {
       alive_after: ago(WORKER_ALIVE_TTL_MS),
       max_rows: MAX_WORKERS,
     }),
@@ -274,7 +274,7 @@ async function readQueueFacts(runner: Runner, now: number) {
           most: MAX_FINDINGS_PER_RULE,
         })
       : [],
-    refused: isRestricted ? await runner.run(refusedQueues, {}) : [],
+    rateLimited: isRestricted ? await runner.run(rateLimitedQueues, {}) : [],
     growing: isLargeBacklog(due, now)
       ? await runner.run(statements.growingQueues, {
           since: ago(BACKLOG_WINDOW_MS),

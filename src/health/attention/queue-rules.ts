@@ -1,3 +1,4 @@
+import { ofRule } from '../../core/finding-rules.ts'
 import { formatNumber, sum } from '../../core/numbers.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import { formatAge, formatCount, formatNames } from '../../core/format/quantities.ts'
@@ -9,7 +10,6 @@ import type { Facts } from './facts.ts'
 import { hasGroup, queueFields, queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { areMany, isLargeBacklog, LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
-import { ofRule } from '../rules.ts'
 import { FULL_WORKERS_THRESHOLD_MS, holdersOf, isFull, stallOf } from './slots.ts'
 import type { Stall } from './slots.ts'
 import { DEFAULT_TARGET_MS } from '../targets.ts'
@@ -245,7 +245,7 @@ export function stoppedTooLong(facts: Facts): readonly Finding[] {
     // Ending a hold would end the pause too.
     if (
       since === null &&
-      (hasPause(facts, stored) || facts.refused.some((each) => each.queue === stored))
+      (hasPause(facts, stored) || facts.rateLimited.some((each) => each.queue === stored))
     )
       return []
     const ofGroup = group === undefined ? '' : flag('--group', group)
@@ -272,8 +272,8 @@ function hasPause({ pausedSince, stopped }: Facts, stored: StoredQueue): boolean
 }
 
 /** Queues and groups that are put on hold again and again, and complete nothing. */
-export function alwaysRateLimited({ now, refused, command }: Facts): readonly Finding[] {
-  return refused.map(({ queue: stored, kind, job_id: job, since, idle_since: idleSince }) => {
+export function alwaysRateLimited({ now, rateLimited, command }: Facts): readonly Finding[] {
+  return rateLimited.map(({ queue: stored, kind, job_id: job, since, idle_since: idleSince }) => {
     const { queue, group } = queueFields(stored)
     const what = group === undefined ? 'the queue' : `group ${JSON.stringify(group)}`
     const ofGroup = group === undefined ? '' : flag('--group', group)

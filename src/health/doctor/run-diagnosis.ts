@@ -1,3 +1,4 @@
+import { hasRule } from '../../core/finding-rules.ts'
 import { checkPrepared, checkTwoPhase } from '../../database/citus/cluster-check.ts'
 import { checkLogins, checkTcpSettings } from '../../database/citus/node-connections.ts'
 import type { Executor } from '../../database/connections/executor.ts'
@@ -284,7 +285,7 @@ async function checkAttention(
   const isHealthy = findings.length === 0
   const passed = isHealthy ? ['no queue, kind, schedule or consumer needs attention'] : []
   // `checkLeases` reports that one.
-  return { facts, findings: findings.filter(({ rule }) => rule !== 'leases-expired'), passed }
+  return { facts, findings: findings.filter((each) => !hasRule(each, 'leases-expired')), passed }
 }
 
 function diagnosisOf(executor: Executor, results: readonly Result[]): Diagnosis {
@@ -321,7 +322,7 @@ function cureOf(error: DatabaseError): string {
   if (isBudgetError(error)) return OWN_LIMIT
   if (isPasswordRejected(error)) return WRONG_PASSWORD
   if (sqlstate === null) return NO_RESPONSE
-  return CURES.find(([state]) => sqlstate.startsWith(state))?.[1] ?? REFUSED
+  return CURES.find(([state]) => sqlstate.startsWith(state))?.[1] ?? OTHER_ERROR
 }
 
 const OWN_LIMIT =
@@ -333,7 +334,7 @@ const WRONG_PASSWORD =
 const NO_RESPONSE =
   'Check that the server is running (a full disk can stop it), that host and port are correct, and that no firewall blocks this machine: pg_isready --host <host> --port <port>'
 
-const REFUSED =
+const OTHER_ERROR =
   'The server or its pooler responds, but with an error. Check its log, and the free space on its disks.'
 
 const CURES: readonly (readonly [sqlstate: string, cure: string])[] = [
