@@ -62,7 +62,7 @@ describe('every installed package is the one that was reviewed:', () => {
   )(
     '%s, which applications may also use, has a range from the lowest tested version',
     (name, range) => {
-      expect(range).toBe(`^${lowest.dependencies[name]}`)
+      expect(range).toBe(lowest.dependencies[name]?.replace(/[\d.]+$/, '^$&'))
     },
   )
 
