@@ -82,10 +82,10 @@ test('a directory of another major version is refused with its path, version and
   const data = folder.path('data')
   await (await open(data)).close()
   expect(readFileSync(`${data}/PG_VERSION`, 'utf8').trim()).toBe(EMBEDDED_MAJOR)
-  writeFileSync(`${data}/PG_VERSION`, '19\n')
+  writeFileSync(`${data}/PG_VERSION`, '17\n')
 
   const opening = open(data)
   await expect(opening).rejects.toThrow(data)
-  await expect(opening).rejects.toThrow(/PostgreSQL 19.*npm install @electric-sql\/pglite@0\.6/)
+  await expect(opening).rejects.toThrow(/PostgreSQL 17.*npm install @electric-sql\/pglite@0\.4/)
   expect(process.exitCode ?? 0).toBe(0)
 })

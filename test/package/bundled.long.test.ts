@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { createPostgresql18Directory } from '../database/drivers/postgresql-18.ts'
 import { application, type Application, clusterId, installed, run } from '../support/application.ts'
 import { freshDatabase } from '../support/database.ts'
 
@@ -99,6 +100,27 @@ test('a bundle finds the embedded database if it is installed, by npm or by pnpm
   expect(clusterIds[0]).toBe(clusterIds[1])
 })
 
+test('a bundle opens a directory of PostgreSQL 18, or says what to install', async () => {
+  const original = join(elsewhere, 'postgresql-18')
+  await createPostgresql18Directory(original)
+  function start(folder: string, cwd = folder): string {
+    const data = join(folder, 'earlier-data')
+    cpSync(original, data, { recursive: true })
+    const main = 'runJob(process.argv[2]).catch((e) => console.log(e.message))'
+    const printed = run('node', ['--liftoff-only', bundled(main, folder), data], { cwd })
+    expect(readFileSync(join(data, 'PG_VERSION'), 'utf8')).toBe('18\n')
+    return printed
+  }
+  using strict = application('strict', ['@electric-sql/pglite'])
+  expect(JSON.parse(start(strict.folder))).toEqual(EXPECTED_OUTPUT)
+  expect(JSON.parse(start(app.folder, elsewhere))).toEqual(EXPECTED_OUTPUT)
+
+  // Only the application's PGlite 0.6 is left.
+  rmSync(join(strict.folder, 'node_modules', 'millrace'))
+  expect(start(strict.folder)).toMatch(/needs PGlite 0\.5.*install millrace next to the bundle/)
+  expect(start(elsewhere)).toContain('install millrace next to the bundle')
+})
+
 test("a bundle uses the application's own PGlite only for a directory that needs it", () => {
   using strict = application('strict')
   const other = `exports.PGlite = { create() { console.log('other'); process.exit() } }`
@@ -106,7 +128,7 @@ test("a bundle uses the application's own PGlite only for a directory that needs
   const args = ['--liftoff-only', bundled('runJob("./data")', strict.folder)]
   const start = () => run('node', args, { cwd: strict.folder })
   for (const printed of [start(), start()]) expect(JSON.parse(printed)).toEqual(EXPECTED_OUTPUT)
-  strict.write('data/PG_VERSION', '19\n')
+  strict.write('data/PG_VERSION', '17\n')
   expect(start()).toBe('other\n')
   const command = [join(strict.millrace, 'dist/cli/main.js'), 'stats', '--database', './data']
   expect(run('node', command, { cwd: strict.folder })).toBe('other\n')
