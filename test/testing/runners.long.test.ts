@@ -48,6 +48,8 @@ for (const isFake of [true, false]) {
       const runs = await mill.drain(handlers, { for: '1d' })
       assert.deepStrictEqual(runs.map((run) => run.outcome), ['retried', 'completed'])
       assert.equal(runs[1].note === '2030-01-01T10:00:00.000Z', isFake)
+      const yearly = await mill.schedule('yearly', { kind: welcome, input: {}, cron: '30 2 1 7 *', timezone: 'Europe/Berlin' })
+      assert.equal(yearly.nextFireAt.toISOString(), '2030-07-01T00:30:00.000Z')
       await mill.reset()
       await mill.assertNoLeaks()
       await mill.close()
