@@ -42,12 +42,12 @@ function majorOf(directory: string): string {
   return readFileSync(join(directory, 'PG_VERSION'), 'utf8').trim()
 }
 
-async function expectWorkflowToFinish(database: Parameters<typeof open>[0]): Promise<void> {
+async function expectWorkflowToFinish(database: string | PGlite): Promise<void> {
   const warnings: string[] = []
   await using mill = await open(database, { logger: warningsInto(warnings) })
   await mill.signal(order, waitingId, 'paid', 12)
   await mill.worker().use(handlers).run({ until: 'idle' })
-  expect((await mill.jobs.get(waitingId))?.result).toBe('reserved in run 1, paid 12')
+  expect(await mill.jobs.get(waitingId)).toMatchObject({ result: 'reserved in run 1, paid 12' })
   // Millrace warns if PGlite lacks an internal for syncing, locking or vacuuming.
   expect(warnings).toEqual([])
 }
@@ -87,8 +87,10 @@ describe('on PGlite 0.5', { tags: ['slow'] }, () => {
 
   test('a copy to a server finishes the workflow', async () => {
     await using server = await freshDatabase()
-    await migrations(server.url).copy({ from: earlierDirectory() })
+    const from = earlierDirectory()
+    await migrations(server.url).copy({ from })
     await expectWorkflowToFinish(server.url)
+    expect(majorOf(from)).toBe('18')
   })
 
   test.each([
