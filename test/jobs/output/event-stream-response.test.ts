@@ -1,12 +1,13 @@
 import { getEventListeners, once } from 'node:events'
 import { createServer } from 'node:http'
+import { syncBuiltinESMExports } from 'node:module'
 import { pipeline } from 'node:stream/promises'
 import { Readable } from 'node:stream'
+import timers from 'node:timers'
 import { setImmediate as tick } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { defineJob, eventStreamResponse, typed } from 'millrace'
 import type { FollowEvent, FollowOptions, Mill } from 'millrace'
-import * as clock from '../../../src/core/time/clock.ts'
 import { setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
@@ -127,13 +128,15 @@ test(
 
 test('by default, a comment is sent before Bun closes a response that is silent for 10 seconds', async () => {
   // The response ignores fake timers.
-  using timer = vi.spyOn(clock, 'afterRealTime')
+  using timer = vi.spyOn(timers, 'setTimeout')
+  syncBuiltinESMExports()
+  onTestFinished(syncBuiltinESMExports)
   const closing = new AbortController()
   const text = eventStreamResponse(request('', closing.signal), createSource(0).follow).text()
   await tick()
   closing.abort()
   await text
-  expect(timer.mock.calls[0]?.[0]).toBeLessThan(10_000)
+  expect(timer.mock.calls[0]?.[1]).toBeLessThan(10_000)
 })
 
 test.each(['request', 'server'])(
