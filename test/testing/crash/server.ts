@@ -4,6 +4,7 @@ import { stderrLogger } from '../../../src/telemetry/logger.ts'
 import { crashDatabase } from '../../../src/testing/index.ts'
 import { freshDatabase } from '../../support/database.ts'
 import type { FreshDatabase } from '../../support/database.ts'
+import { TEMPLATE } from '../../support/migrated-template.ts'
 
 interface CrashServer {
   direct: FreshDatabase
@@ -18,7 +19,7 @@ interface CrashServer {
 export function useCrashServer(): CrashServer {
   const server: CrashServer = Object.create(null)
   beforeAll(async () => {
-    server.direct = await freshDatabase()
+    server.direct = await freshDatabase(TEMPLATE)
     server.database = await crashDatabase(server.direct.url)
     server.pool = new Pool({ connectionString: server.database }).on('error', () => undefined)
   })
