@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import * as millrace from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
@@ -63,7 +63,7 @@ test('the job that notifies all rows sends nothing if it is cancelled', async ()
 })
 
 test('polling outlasts a dozen failed polls within an hour', async () => {
-  await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+  await using mill = await testMill({ database: await poolOfFile(), logger: false })
   let polls = 0
   function status() {
     if (++polls % 2 === 0) throw new Error('503')
@@ -101,7 +101,7 @@ test(
 )
 
 test('a job with a live key enqueues its successor with run.enqueue', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const sync = defineJob('sync', { input: typed<number>(), dedup: { key: 'a', scope: 'live' } })
   const pages: number[] = []
   await mill.enqueue(sync, 1)
@@ -120,7 +120,7 @@ test.each([
 ])(
   'a skipping schedule with $failures failures resumes right after an outage: $resumes',
   async ({ failures, resumes }) => {
-    await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+    await using mill = await testMill({ database: await poolOfFile(), logger: false })
     const sweep = defineJob('sweep', {
       retry: { failures, backoff: { type: 'fixed', base: '3h' } },
     })
@@ -178,7 +178,7 @@ test('an order that is paid while its expiry runs does not expire', async () => 
 })
 
 test('after the move to a new kind, signals and cancels reach both kinds, and a schedule follows', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
+  await using mill = await testMill({ database: await poolOfFile() })
   const code = loadCode(['docs/guide/changing-workflows.md', 'function markPaid'], { mill })
   const call = (name: string, value: string) => code.get<(value: string) => unknown>(name)(value)
   for (const kind of [code.get('orderV1'), code.get('orderV2')]) {

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { databaseOfFile, poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import type { Scene } from './incidents.ts'
 
@@ -11,7 +11,10 @@ export interface OpenScene extends Scene, AsyncDisposable {
 /** A test client whose clock begins this many minutes ago, so that it can end at the time that commands use. */
 export async function openScene(minutes = 0): Promise<OpenScene> {
   const url = await databaseOfFile()
-  const mill = await testMill({ database: url, now: new Date(Date.now() - minutes * 60_000) })
+  const mill = await testMill({
+    database: await poolOfFile(),
+    now: new Date(Date.now() - minutes * 60_000),
+  })
   const other = await setup({ schema: mill.schema })
   return {
     mill,

@@ -3,7 +3,7 @@ import { defineHandlers, defineJob, RateLimited, typed } from '../../src/index.t
 import type { Run } from '../../src/index.ts'
 import { runHandler, testMill } from '../../src/testing/index.ts'
 import { collect } from '../support/collect.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { NOON } from '../support/mill.ts'
 import { openMill, UNAVAILABLE } from './provider.ts'
 
@@ -48,7 +48,7 @@ describe('RateLimited with outage', () => {
   test('is named in the log', async () => {
     const warn = vi.fn<(facts: object, message: string) => void>()
     const logger = { warn, error: warn, info() {}, debug() {} }
-    await using mill = await testMill({ database: await databaseOfFile(), logger })
+    await using mill = await testMill({ database: await poolOfFile(), logger })
     await mill.enqueue(call, 'a')
     await mill.drain(
       defineHandlers().handle(call, () => Promise.reject(outage)),

@@ -2,7 +2,7 @@ import { circuitBreaker } from '../../src/index.ts'
 import type { CircuitBreaker, CircuitBreakerOptions, JobState } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
 import type { TestMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { NOON } from '../support/mill.ts'
 
 export const UNAVAILABLE: Error = new Error('status 503')
@@ -32,7 +32,7 @@ export function hang(mill: TestMill): Promise<never> {
 }
 
 export async function openMill(): Promise<TestMill> {
-  return testMill({ now: new Date(NOON), database: await databaseOfFile(), logger: false })
+  return testMill({ now: new Date(NOON), database: await poolOfFile(), logger: false })
 }
 
 export async function countOf(mill: TestMill, state: JobState): Promise<number> {

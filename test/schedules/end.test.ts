@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, InvalidOptionError } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
 
 const HOUR = 3_600_000
@@ -9,7 +9,7 @@ const kind = defineJob('sweep')
 const at = (hours: number): Date => new Date(NOON + hours * HOUR)
 
 async function setup() {
-  const mill = await testMill({ now: at(0), database: await databaseOfFile() })
+  const mill = await testMill({ now: at(0), database: await poolOfFile() })
   const hours: number[] = []
   const handlers = defineHandlers().handle(kind, (_input, run) => {
     hours.push((Number(run.scheduledAt) - NOON) / HOUR)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, InvalidOptionError } from '../../src/index.ts'
 import type { Mill } from '../../src/index.ts'
 import { runHandler, testMill } from '../../src/testing/index.ts'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { nextOf } from './fire/fired.ts'
@@ -15,7 +15,7 @@ const local = (time: Date | null, timeZone: string): string =>
   time?.toLocaleString('sv', { timeZone }).slice(0, 16) ?? 'none'
 
 async function millAt(now: string) {
-  return testMill({ now: new Date(now), database: await databaseOfFile() })
+  return testMill({ now: new Date(now), database: await poolOfFile() })
 }
 
 async function nextTimes(mill: Mill, zone: string, count: number): Promise<readonly string[]> {

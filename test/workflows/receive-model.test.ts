@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { fail } from './flows.ts'
 
 const name = fc.constantFrom('a' as const, 'b' as const)
@@ -47,7 +47,7 @@ const inbox = defineJob('inbox', {
 })
 
 test('signals are handled as the model says, across restarts, failures and manual retries', async () => {
-  const database = await databaseOfFile()
+  const database = await poolOfFile()
   const samples = await fc.sample(
     fc.tuple(
       fc.array(anySignal, { minLength: 4, maxLength: 8 }),

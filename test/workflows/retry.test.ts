@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import type { Run } from 'millrace'
 import { testMill } from 'millrace/testing'
-import { databaseOfFile } from '../support/file-database.ts'
+import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import {
   startFlow,
@@ -46,7 +46,7 @@ const possiblePart = anyPart.filter(
 )
 
 test('a retry repeats what the model says', { tags: ['slow'] }, async () => {
-  const database = await databaseOfFile()
+  const database = await poolOfFile()
   const samples = await fc.sample(
     fc.tuple(
       fc.array(possiblePart, { minLength: 1, maxLength: 4 }),

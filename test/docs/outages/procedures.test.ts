@@ -3,7 +3,7 @@ import { defineHandlers, defineJob, GiveUp } from 'millrace'
 import type { JobKind, OutboxDefinition } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { expect, test } from 'vitest'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { loadCode } from '../crashes/load.ts'
 import { fakeConsole } from '../crashes/scenario.ts'
 import { withOutage } from './scenario.ts'
@@ -28,7 +28,7 @@ test.each([
 ])(
   'waiting jobs end $state after the move from steps.retry to retry (applyOptions: $isApplied)',
   async ({ isApplied, state }) => {
-    await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+    await using mill = await testMill({ database: await poolOfFile(), logger: false })
     const recoversAt = mill.now.getTime() + 3 * 3_600_000
     const handlersOf = (kind: JobKind) =>
       defineHandlers().handle(kind, async (_input, run) => {
@@ -55,7 +55,7 @@ test.each([
 )
 
 test("the outbox page's retry leaves a skipped message dead", async () => {
-  await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+  await using mill = await testMill({ database: await poolOfFile(), logger: false })
   const code = loadCode(['docs/guide/outbox-to-http.md', 'mill.jobs.retry('], {
     mill,
     console: fakeConsole(),

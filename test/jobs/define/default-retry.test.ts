@@ -3,7 +3,7 @@ import { defineHandlers, defineJob, defineOutbox, GiveUp, typed } from '../../..
 import type { HookInput, JobKind, Mill, Retry } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import { DEFAULT_RETRY, PLAIN_TEXT } from '../../support/default-retry.ts'
-import { databaseOfFile } from '../../support/file-database.ts'
+import { poolOfFile } from '../../support/file-database.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
@@ -26,7 +26,7 @@ async function storedTexts({ sql }: Setup): Promise<unknown[]> {
 }
 
 test('a job survives an outage of three hours, and runs within ten minutes of its end', async () => {
-  await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+  await using mill = await testMill({ database: await poolOfFile(), logger: false })
   const backAt = +mill.now + 180 * MINUTE
   const handlers = defineHandlers().handle(mail, () => {
     if (+mill.now < backAt) throw new Error('status 503')
@@ -141,7 +141,7 @@ test.for([
 ] as const)(
   'a step with retry $ofStep in a kind with $ofKind has $attempts attempts',
   async ({ ofKind, ofStep, attempts }) => {
-    await using mill = await testMill({ database: await databaseOfFile(), logger: false })
+    await using mill = await testMill({ database: await poolOfFile(), logger: false })
     const order = defineJob('order', { retry: ofKind, steps: { retry: ofStep } })
     let calls = 0
     const handlers = defineHandlers().handle(order, async (_, run) => {
