@@ -150,7 +150,8 @@ async function withClient<T>(
   { url }: FreshDatabase,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const config = { connectionString: url }
+  // With a name, the connection keeps its prepared statements.
+  const config = { connectionString: url, application_name: 'test fixtures' }
   const client = await keptClient(config)
   try {
     return await work(client)

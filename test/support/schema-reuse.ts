@@ -18,23 +18,24 @@ const objectsIn = (condition: string): string => `
   union all select xmin::text from pg_type where oid >= 16384 and typnamespace = any (array(select oid from n))
   union all select xmin::text from pg_default_acl where defaclnamespace = any (array(select oid from n))`
 
-async function hashOf(client: Client, versions: string): Promise<string> {
-  const { rows } = await client.query(
-    `select sum(hashtext(v))::text as hash from (${versions}) x (v)`,
-  )
+// Prepared, because planning takes longer than the query.
+async function hashOf(client: Client, name: string, versions: string): Promise<string> {
+  const text = `select sum(hashtext(v))::text as hash from (${versions}) x (v)`
+  const { rows } = await client.query({ name: `fingerprint of ${name}`, text })
   return rows[0].hash
 }
 
 /** Changes when a test changes the definition of a schema, its statistics or its migration history. */
 export function schemaFingerprint(client: Client, schema: string): Promise<string> {
   const history = `select xmin::text from ${schema}.migrations`
-  return hashOf(client, `${objectsIn(`nspname = '${schema}'`)} union all ${history}`)
+  return hashOf(client, schema, `${objectsIn(`nspname = '${schema}'`)} union all ${history}`)
 }
 
 /** The same for the settings of the database, and for all that is outside the schemas of the template. */
 export function databaseFingerprint(client: Client): Promise<string> {
   return hashOf(
     client,
+    'the database',
     `${objectsIn(`nspname !~ '^(t_\\d+$|millrace_test_\\d+$|pg_|information_schema$)'`)}
     union all select xmin::text from pg_event_trigger
     union all select xmin::text from pg_default_acl where defaclnamespace = 0
