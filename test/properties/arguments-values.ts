@@ -1,5 +1,4 @@
 import { setImmediate } from 'node:timers/promises'
-import * as fc from 'fast-check'
 import { z } from 'zod'
 import { jsonOf, typed } from 'millrace'
 import type { Retry, Schema } from 'millrace'
@@ -38,13 +37,6 @@ export interface Values {
   readonly isSet: boolean
   readonly count: number
 }
-
-export const values: fc.Arbitrary<Values> = fc.record({
-  skus: fc.array(fc.nat(99), { minLength: 1, maxLength: 3 }),
-  isInstance: fc.boolean(),
-  isSet: fc.boolean(),
-  count: fc.integer({ min: 1, max: 4 }),
-})
 
 /** Creates the arguments of one call, and remembers them. */
 export interface Arguments {

@@ -1,4 +1,3 @@
-import * as fc from 'fast-check'
 import { Pool } from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { defineHandlers, defineJob, defineOutbox, defineStream, typed } from 'millrace'
@@ -10,7 +9,7 @@ import { databaseOfFile, poolOfFile } from '../support/file-database.ts'
 import { manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { slowUnless } from '../support/tags.ts'
-import { createArguments, SCHEMAS, values } from './arguments-values.ts'
+import { createArguments, SCHEMAS } from './arguments-values.ts'
 import type { Arguments, Order, Values } from './arguments-values.ts'
 
 // Each call is made twice with equal arguments. The first time, all of them are changed as soon as the call has
@@ -121,21 +120,26 @@ async function takeStored({ sql }: ManualSetup): Promise<unknown> {
   return stored
 }
 
-const cases = fc.record({
-  values,
-  schema: fc.constantFrom(...Object.values(SCHEMAS), SCHEMAS.async),
-  isIdle: fc.boolean(),
-})
+const ARRAY: Values = { skus: [37, 4], isInstance: false, isSet: false, count: 2 }
+const SET: Values = { skus: [8], isInstance: true, isSet: true, count: 3 }
+
+// What a call waits for decides when it reads its arguments: an asynchronous schema, the defaults, both or neither.
+const CASES = [
+  { schema: SCHEMAS.async, isIdle: true, values: ARRAY },
+  { schema: SCHEMAS.async, isIdle: false, values: SET },
+  { schema: SCHEMAS.typed, isIdle: true, values: SET },
+  { schema: SCHEMAS.typed, isIdle: false, values: ARRAY },
+  { schema: SCHEMAS.jsonOf, isIdle: false, values: { ...SET, isInstance: false, count: 1 } },
+  { schema: SCHEMAS.sync, isIdle: true, values: { ...ARRAY, isInstance: true, count: 1 } },
+]
 
 async function assertSameResults(
-  runs: number,
   resultOf: (each: Case, isChanged: boolean) => Promise<unknown>,
 ): Promise<void> {
-  const property = fc.property(cases, async ({ schema, ...rest }) => {
+  for (const [index, { schema, ...rest }] of CASES.entries()) {
     const each = { ...rest, definitions: defineAll(schema()) }
-    expect(await resultOf(each, true)).toEqual(await resultOf(each, false))
-  })
-  await fc.assert(property, { seed: 1, numRuns: runs, endOnFailure: true })
+    expect(await resultOf(each, true), `case ${index}`).toEqual(await resultOf(each, false))
+  }
 }
 
 interface Case {
@@ -154,7 +158,7 @@ describe.each(['a client', 'a transaction', 'a member of a fleet'])('in %s', (wh
       const members = { acme: { database: t.url, schema: t.schema } }
       const isFleet = where === 'a member of a fleet'
       const mill = isFleet ? await (await setupFleet({ members }, t.clock)).get('acme') : t.mill
-      await assertSameResults(12, async ({ values, definitions, isIdle }, isChanged) => {
+      await assertSameResults(async ({ values, definitions, isIdle }, isChanged) => {
         const first = { tenant: 'the first', lines: [] }
         // Another definition, so that the call under test may be the first to use its schema.
         const { receiver, job, merged } = defineAll(typed())
@@ -214,7 +218,7 @@ test.each(Object.entries(RUN_WRITES))(
     onTestFinished(() => pool.end())
     const select = async (text: string): Promise<unknown> =>
       (await pool.query(text.replaceAll('millrace.', `${mill.schema}.`))).rows
-    await assertSameResults(8, async ({ values, definitions, isIdle }, isChanged) => {
+    await assertSameResults(async ({ values, definitions, isIdle }, isChanged) => {
       const { id } = await mill.enqueue(definitions.parent, { tenant: 'the first', lines: [] })
       let carry: unknown
       const handlers = defineHandlers().handle(definitions.parent, async ({ tenant }, run) => {
