@@ -148,8 +148,13 @@ describe('a failed call of the client', () => {
     })
   })
 
+  test('passes a handler that lets the error through', async () => {
+    expect(await crashTest(mailing(enqueueMail), { ...options(), only })).toMatchObject({
+      cases: 1,
+    })
+  })
+
   test.for<[string, Parameters<typeof mailing>[0]]>([
-    ['lets the error through', enqueueMail],
     ['calls in a step', (mill, run) => run.step('mail', async () => (await enqueueMail(mill)).id)],
     ['calls again', (mill) => enqueueMail(mill).catch(() => enqueueMail(mill))],
     [
@@ -161,7 +166,7 @@ describe('a failed call of the client', () => {
         return enqueued
       },
     ],
-  ])('passes a handler that %s', async ([, handler]) => {
+  ])('passes a handler that %s', SLOW, async ([, handler]) => {
     expect(await crashTest(mailing(handler), { ...options(), only })).toMatchObject({ cases: 1 })
   })
 
@@ -245,17 +250,17 @@ describe('the advice for a race around a call to a service', () => {
     )
   })
 
-  test.for<[string, Publish]>([
-    ['a shared key', (send) => sendIfPlanned(send, 'post:1')],
-    [
-      'a claim in a transaction step',
-      async (send, run) => {
-        if (await run.transaction('claim', async (tx) => (await tx.query(CLAIM)).rows.length > 0))
-          await run.step('send', (idempotencyKey) => send('hello', { idempotencyKey }))
-      },
-    ],
-  ])('%s passes every fault', async ([, publish]) => {
-    expect((await crashTest(publishing(publish), options())).races).toBeGreaterThan(0)
+  test('a shared key passes every fault', async () => {
+    const scenario = publishing((send) => sendIfPlanned(send, 'post:1'))
+    expect((await crashTest(scenario, options())).races).toBeGreaterThan(0)
+  })
+
+  test('a claim in a transaction step passes every fault', SLOW, async () => {
+    const scenario = publishing(async (send, run) => {
+      if (await run.transaction('claim', async (tx) => (await tx.query(CLAIM)).rows.length > 0))
+        await run.step('send', (idempotencyKey) => send('hello', { idempotencyKey }))
+    })
+    expect((await crashTest(scenario, options())).races).toBeGreaterThan(0)
   })
 
   test('a claim outside a step loses the work at a crash', SLOW, async () => {
