@@ -5,7 +5,7 @@ import type { TestMill } from 'millrace/testing'
 import { expect, test } from 'vitest'
 import { poolOfFile } from '../support/file-database.ts'
 import { until } from '../support/until.ts'
-import { wantedSlots } from '../support/wanted-slots.ts'
+import { parseWantedSlots, wantedSlots } from '../support/wanted-slots.ts'
 import {
   handlers,
   hooked,
@@ -29,11 +29,12 @@ async function noWorker(mill: TestMill) {
 }
 
 async function assertLatent(mill: TestMill, slots: Record<string, number>): Promise<void> {
-  expect(await wantedSlots(mill)).toEqual(slots)
+  const scrape = await metrics(mill).text()
+  expect(parseWantedSlots(scrape)).toEqual(slots)
   expect(await noWorker(mill)).toMatchObject(
     Object.keys(slots).map((subject) => ({ subject, level: 'warning' })),
   )
-  if (Object.keys(slots).length > 0) expectAlerts([await metrics(mill).text()], ['NoWorker'])
+  if (Object.keys(slots).length > 0) expectAlerts([scrape], ['NoWorker'])
 }
 
 test('each free outbox key wants a slot, also while a worker for other kinds runs', async () => {
