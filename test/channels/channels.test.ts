@@ -13,7 +13,7 @@ import { channelName } from '../../src/channels/channel-name.ts'
 import { createNamespace } from '../../src/database/namespace.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
-import { startPglite } from '../support/pglite.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
@@ -261,7 +261,7 @@ test("with wake: 'poll' a client cannot listen, but can still notify", async () 
 })
 
 test('channels work on an embedded database', { tags: ['slow'] }, async () => {
-  const database = await startPglite()
+  const database = await startMigratedPglite()
   const mill = await open(database, { migrate: 'auto', logger: false })
   const [one, two] = [mill.listen('a'), mill.listen('b')]
   await Promise.all([one.ready(), two.ready()])

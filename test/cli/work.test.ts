@@ -1,16 +1,14 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { migrations } from 'millrace'
 import { millrace, millraceProcess, moduleFolder, startMillrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
+import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
 import { until } from '../support/until.ts'
 
 let database: FreshDatabase
 
 beforeAll(async () => {
-  database = await freshDatabase()
-  await using tables = migrations(database.url)
-  await tables.up()
+  database = await freshDatabase(DEFAULT_TEMPLATE)
 })
 
 afterAll(() => database.drop())

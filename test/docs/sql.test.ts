@@ -4,6 +4,7 @@ import { defineJob, defineOutbox, open, typed } from 'millrace'
 import { grantRole } from '../../src/database/migrate/grants.ts'
 import { createNamespace } from '../../src/database/namespace.ts'
 import { freshDatabase } from '../support/database.ts'
+import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
 import { sessionOn } from '../support/migrated.ts'
 import { createRole } from '../support/roles.ts'
 import { runSql } from '../support/sql.ts'
@@ -30,8 +31,8 @@ const updates = defineOutbox('updates', { message: typed<number>(), key: (n) => 
 
 /** A worker whose queues `shipping` and `search` are paused, the application's role, and a role without privileges. */
 async function setup() {
-  const database = await freshDatabase()
-  const mill = await open(database.url, { migrate: 'auto', logger: false })
+  const database = await freshDatabase(DEFAULT_TEMPLATE)
+  const mill = await open(database.url, { logger: false })
   const [app, outsider] = [await createRole(database, 'app'), await createRole(database, 'shop')]
   await using owner = await sessionOn(database.url)
   await grantRole(owner, createNamespace(), app.name)

@@ -1,11 +1,12 @@
 // @module-tag slow
-import { defineJob, migrations, typed } from 'millrace'
+import { defineJob, typed } from 'millrace'
 import { fakeEffect, testMill } from 'millrace/testing'
 import { expect, test } from 'vitest'
 import { loadCode } from '../docs/crashes/load.ts'
 import { runScenario } from '../docs/crashes/scenario.ts'
 import { filesIn, sourcesIn } from '../docs/crashes/sources.ts'
 import { freshDatabase } from '../support/database.ts'
+import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
 import { until } from '../support/until.ts'
 import { EDITOR_SCENARIOS } from './editor-scenarios.ts'
 import { startProcess } from './processes.ts'
@@ -25,9 +26,7 @@ test('the doc comments have workers and manual claims', () => {
 })
 
 test.each(workers)('$path: the copied worker exits', async ({ code }) => {
-  await using database = await freshDatabase()
-  await using tables = migrations(database.url)
-  await tables.up()
+  await using database = await freshDatabase(DEFAULT_TEMPLATE)
   const program = `
     import { defineHandlers, defineJob, open } from 'millrace'
     const mill = await open({ env: 'DATABASE_URL' })

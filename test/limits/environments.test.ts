@@ -4,7 +4,7 @@ import type { Mill } from '../../src/index.ts'
 import { freshDatabase } from '../support/database.ts'
 import { pgBouncerVersion, startPgBouncer } from '../support/pgbouncer.ts'
 import type { PgBouncerOptions } from '../support/pgbouncer.ts'
-import { startPglite } from '../support/pglite.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 import { overlap, range, SLOW } from './replicas.ts'
@@ -42,7 +42,7 @@ async function runJobs(mills: readonly [Mill, ...Mill[]]): Promise<Overlap> {
 }
 
 test('groups, limits and holds work on PGlite', SLOW, async () => {
-  await using database = await startPglite()
+  await using database = await startMigratedPglite()
   await using mill = await open(database, { migrate: 'auto', logger: false })
   expect(await runJobs([mill, mill])).toMatchObject(WITHIN_LIMITS)
 })

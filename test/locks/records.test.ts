@@ -5,7 +5,7 @@ import { deleteOldLocks } from '../../src/locks/prune-locks.ts'
 import { executorOn } from '../support/executor.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { notices } from '../support/notices.ts'
-import { startPglite } from '../support/pglite.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { until } from '../support/until.ts'
 
 const DAY = 86_400_000
@@ -111,7 +111,7 @@ test('each namespace has its own locks', { tags: ['slow'] }, async () => {
 })
 
 test('locks work on an embedded database', { tags: ['slow'] }, async () => {
-  const database = await startPglite()
+  const database = await startMigratedPglite()
   const mill = await open(database, { migrate: 'auto', logger: false })
   const first = await mill.tryLock('x', { ttl: '3s' })
   expect(await mill.tryLock('x', { ttl: '3s' })).toBeNull()

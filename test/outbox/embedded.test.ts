@@ -3,14 +3,14 @@ import type { PGlite } from '@electric-sql/pglite'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { defineOutbox, open, typed } from '../../src/index.ts'
 import type { Mill } from '../../src/index.ts'
-import { startPglite } from '../support/pglite.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { until } from '../support/until.ts'
 
 let instance: PGlite
 let mill: Mill
 
 beforeAll(async () => {
-  instance = await startPglite()
+  instance = await startMigratedPglite()
   mill = await open(instance, { migrate: 'auto', logger: false })
 })
 

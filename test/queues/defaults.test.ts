@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, open, typed } from '../../src/index.ts'
 import { manualSetup, setup } from '../support/mill.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
@@ -107,8 +108,7 @@ test('enqueue reads the defaults only now and then, and enqueueMany and jobs enq
 })
 
 test('enqueue in a transaction on the single connection of an embedded database does not block', async () => {
-  const { PGlite } = await import('@electric-sql/pglite')
-  await using db = await PGlite.create()
+  await using db = await startMigratedPglite()
   await using mill = await open(db, { migrate: 'auto', logger: false })
   await mill.queues.set('mail', { priority: 3 })
   const created = await db.transaction((tx) => mill.in(tx).enqueue(plain))

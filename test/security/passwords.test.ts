@@ -7,6 +7,7 @@ import { requireExistingDatabase } from '../../src/cli/input/config.ts'
 import { describeValue } from '../../src/errors.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
+import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
 import { slowUnless } from '../support/tags.ts'
 
 const SECRET = /plum|kiwi/
@@ -147,8 +148,7 @@ for (const command of ['stats', 'doctor', 'migrate up', 'bench', 'demo']) {
 }
 
 test('a command does not print a URL in the wrong position', async () => {
-  await using database = await freshDatabase()
-  await millrace(['migrate', 'up', '-d', database.url])
+  await using database = await freshDatabase(DEFAULT_TEMPLATE)
   for (const start of [
     '',
     'stats ',

@@ -7,7 +7,7 @@ import type { Producer } from '../../src/jobs/enqueue/producer.ts'
 import { openSettings } from '../../src/open-options.ts'
 import { databaseOfFile } from './file-database.ts'
 import { setup } from './mill.ts'
-import { startPglite } from './pglite.ts'
+import { startMigratedPglite } from './pglite.ts'
 import postgres from 'postgres'
 
 /** An application with a database library of its own, and a client beside it. */
@@ -90,7 +90,7 @@ async function postgresJsCaller(): Promise<Caller> {
 }
 
 async function pgliteCaller(): Promise<Caller> {
-  const database = await startPglite()
+  const database = await startMigratedPglite()
   const mill = await clientOf(database, 'millrace')
   const received: string[] = []
   const { channel } = createNamespace()

@@ -6,3 +6,9 @@ export async function startPglite(): Promise<PGlite> {
   const { database } = await start()
   return database
 }
+
+/** The same with the tables of the default namespace, which saves the migrations. */
+export async function startMigratedPglite(): Promise<PGlite> {
+  const { database } = await start({ withTables: true })
+  return database
+}

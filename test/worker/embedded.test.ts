@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { DatabaseError, defineJob, open, typed } from '../../src/index.ts'
 import type { Mill } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
-import { startPglite } from '../support/pglite.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { until } from '../support/until.ts'
 
 const visit = defineJob('visit', {
@@ -17,7 +17,7 @@ let instance: PGlite
 let mill: Mill
 
 beforeAll(async () => {
-  instance = await startPglite()
+  instance = await startMigratedPglite()
   mill = await open(instance, { migrate: 'auto', logger: false })
 })
 

@@ -5,7 +5,7 @@ import { databaseOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
 import { setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
-import { startPglite } from '../support/pglite.ts'
+import { startMigratedPglite } from '../support/pglite.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
 import { startFlow, child, endOf, fail, flow, stepsOf, workOnChildren } from './flows.ts'
@@ -96,7 +96,7 @@ test(
   "the embedded database runs workflows; a step in the application's own transaction gets the error that names mill.in(tx)",
   { tags: ['slow'] },
   async () => {
-    await using db = await startPglite()
+    await using db = await startMigratedPglite()
     await using mill = await open(db, { migrate: 'auto', logger: false })
     await workOnChildren(mill, (number) => number + 1)
     const id = await startFlow(

@@ -3,7 +3,7 @@ import { defineJob, open } from '../../../src/index.ts'
 import type { Logger, Mill, Transaction } from '../../../src/index.ts'
 import { openScene } from '../../health/scene.ts'
 import { setup } from '../../support/mill.ts'
-import { startPglite } from '../../support/pglite.ts'
+import { startMigratedPglite } from '../../support/pglite.ts'
 import { numbered, orders } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 import { createPool } from './pool.ts'
@@ -61,7 +61,7 @@ test.for(['a library’s', 'an embedded'])(
     const warn = (...parts: unknown[]): void => void (log += JSON.stringify(parts))
     const logger: Logger = { warn, error() {}, info() {}, debug() {} }
     await using bench = await setup({ logger })
-    await using database = type === 'an embedded' ? await startPglite() : undefined
+    await using database = type === 'an embedded' ? await startMigratedPglite() : undefined
     await using mill = database ? await open(database, { migrate: 'auto', logger }) : bench.mill
     await mill.publish(orders, { n: 1 })
     const stop = new AbortController()

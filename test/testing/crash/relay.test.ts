@@ -9,6 +9,7 @@ import { crashDatabase, crashPoint, crashTest, fakeEffect } from '../../../src/t
 import type { CrashMill, CrashTestOptions } from '../../../src/testing/index.ts'
 import { freshDatabase } from '../../support/database.ts'
 import type { FreshDatabase } from '../../support/database.ts'
+import { TEMPLATE } from '../../support/migrated-template.ts'
 import { job, mail } from './scenario.ts'
 
 const SLOW = { tags: ['slow'] }
@@ -17,7 +18,7 @@ let server: FreshDatabase
 let database: string
 
 beforeAll(async () => {
-  server = await freshDatabase()
+  server = await freshDatabase(TEMPLATE)
   database = await crashDatabase(server.url)
 })
 afterAll(() => server.drop())

@@ -5,7 +5,7 @@ import { defineHandlers, defineJob, jsonOf, open } from '../../../src/index.ts'
 import type { Database, Mill, MillTransaction } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import { databaseOfFile, freshSchema } from '../../support/file-database.ts'
-import { startPglite } from '../../support/pglite.ts'
+import { startMigratedPglite, startPglite } from '../../support/pglite.ts'
 import { postgres3 } from '../../support/postgres-3.ts'
 import { runSql } from '../../support/sql.ts'
 
@@ -78,7 +78,7 @@ async function openOn(database: Database): Promise<Mill> {
 
 async function connect(driver: (typeof DRIVERS)[number]) {
   if (driver === 'embedded') {
-    const pglite = await startPglite()
+    const pglite = await startMigratedPglite()
     const query = async (text: string) => (await pglite.query(text)).rows
     const mill = await open(pglite, { migrate: 'auto', logger: false })
     return { mill, query, end: () => pglite.close() }
