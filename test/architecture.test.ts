@@ -162,7 +162,7 @@ test.each([
   expect(searchesOptions(text)).toBe(true)
 })
 
-const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite'])
+const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite', 'pglite-0.5'])
 
 test('only the database folder and the command line load a database library', () => {
   const loaders = sourceFiles()

@@ -1,4 +1,3 @@
-import { PGlite } from '@electric-sql/pglite'
 import { expect, test } from 'vitest'
 import type { Session } from '../../../src/database/database.ts'
 import { createEngine } from '../../../src/database/connect.ts'
@@ -11,6 +10,7 @@ import { migrations, open } from '../../../src/index.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../../src/jobs/inspect/known-workers.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
+import { startPglite } from '../../support/pglite.ts'
 import { laterMigration, withLater } from '../../support/migrations.ts'
 import { runSql } from '../../support/sql.ts'
 
@@ -87,7 +87,7 @@ test('the migrations keep every table, view and function that the last release h
 })
 
 test('a killed worker does not block the upgrade of an embedded database', async () => {
-  await using embedded = await PGlite.create()
+  await using embedded = await startPglite()
   {
     await using engine = await createEngine(embedded)
     await using session = await engine.connect(MIGRATION_SESSION)
