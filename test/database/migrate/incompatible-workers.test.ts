@@ -81,9 +81,9 @@ test('the migrations keep every table, view and function that the last release h
 
   await migrateUp(session, namespace)
 
-  const kept = (await runSql(database.url, objects)).map(({ name }) => name)
+  const kept = new Set((await runSql(database.url, objects)).map(({ name }) => name))
   expect(used.length).toBeGreaterThan(100)
-  expect(used.filter(({ name }) => !kept.includes(name))).toEqual([])
+  expect(used.filter(({ name }) => !kept.has(name))).toEqual([])
 })
 
 test('a killed worker does not block the upgrade of an embedded database', async () => {
