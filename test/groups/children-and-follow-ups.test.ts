@@ -4,6 +4,7 @@ import type { JobKind, Run } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
 import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 
 const REFUSED = "Refused 'missing-group'"
 const input = typed<number>()
@@ -116,7 +117,7 @@ describe('a follow-up', () => {
     expect(bench.groups).toEqual([group])
   })
 
-  test('is refused if only another worker declares the limits', async () => {
+  test('is refused if only another worker declares the limits', { tags: ['slow'] }, async () => {
     await using t = await manualSetup()
     const other = defineJob('other', { queue, limits: { perGroup } })
     await t.mill
@@ -143,42 +144,54 @@ describe('a follow-up', () => {
     expect(bench.groups).toEqual([undefined])
   })
 
-  test.each([
+  for (const [before, after] of [
     [undefined, 'acme'],
     [undefined, null],
     ['acme', 'acme'],
-  ])('that a pause has written in group %s is not repeated with %s', async (before, after) => {
-    await using bench = await createBench()
-    const { id } = await bench.mill.enqueue(unlimited)
-    await bench.drain(unlimited, withGroup(before))
-    await bench.drain(limited, withGroup(after))
-    expect(bench.groups).toEqual([before])
-    expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
-  })
+  ]) {
+    test(
+      `that a pause has written in group ${before} is not repeated with ${after}`,
+      slowUnless(before === undefined && after === 'acme'),
+      async () => {
+        await using bench = await createBench()
+        const { id } = await bench.mill.enqueue(unlimited)
+        await bench.drain(unlimited, withGroup(before))
+        await bench.drain(limited, withGroup(after))
+        expect(bench.groups).toEqual([before])
+        expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
+      },
+    )
+  }
 
-  test('that 0.7.0 has saved without a name is replaced by one with a name and a group', async () => {
-    await using t = await manualSetup()
-    const options = { queue, group: 'acme', carry: { page: 0 } }
-    await t.mill.enqueue(defineJob('document', options))
-    await t.mill
-      .worker()
-      .handle(defineJob('document', options), async (_, run) => {
-        await run.enqueue(page, 1, { name: 'page' })
-        run.carry.page = 1
-        throw new Error('the provider is down')
-      })
-      .run({ until: 'idle' })
-    const unnamed = `update follow_ups set calls = (calls::jsonb #- '{calls,0,name}')::json`
-    expect((await t.sql.query(unnamed)).rowCount).toBe(1)
-    t.clock.leap(60_000)
-    await t.mill
-      .worker()
-      .handle(defineJob('document', { ...options, limits: { perGroup } }), (_, run) =>
-        run.enqueue(page, 1, { name: 'page', group: run.group }),
-      )
-      .run({ until: 'idle' })
-    expect((await t.mill.jobs.list({ kind: page }).page()).items).toMatchObject([{ group: 'acme' }])
-  })
+  test(
+    'that 0.7.0 has saved without a name is replaced by one with a name and a group',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await manualSetup()
+      const options = { queue, group: 'acme', carry: { page: 0 } }
+      await t.mill.enqueue(defineJob('document', options))
+      await t.mill
+        .worker()
+        .handle(defineJob('document', options), async (_, run) => {
+          await run.enqueue(page, 1, { name: 'page' })
+          run.carry.page = 1
+          throw new Error('the provider is down')
+        })
+        .run({ until: 'idle' })
+      const unnamed = `update follow_ups set calls = (calls::jsonb #- '{calls,0,name}')::json`
+      expect((await t.sql.query(unnamed)).rowCount).toBe(1)
+      t.clock.leap(60_000)
+      await t.mill
+        .worker()
+        .handle(defineJob('document', { ...options, limits: { perGroup } }), (_, run) =>
+          run.enqueue(page, 1, { name: 'page', group: run.group }),
+        )
+        .run({ until: 'idle' })
+      expect((await t.mill.jobs.list({ kind: page }).page()).items).toMatchObject([
+        { group: 'acme' },
+      ])
+    },
+  )
 })
 
 test("an operator's limit applies to children, and reports a follow-up without stopping its job", async () => {

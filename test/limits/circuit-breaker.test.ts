@@ -14,6 +14,7 @@ import type { CircuitBreaker, Run } from '../../src/index.ts'
 import { runHandler } from '../../src/testing/index.ts'
 import type { RunReport, TestMill } from '../../src/testing/index.ts'
 import { NOON } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import {
   breakerWith,
@@ -208,29 +209,32 @@ describe('timeouts and aborts', () => {
     expect(String(thrown)).toContain('TimeoutError: the step "call"')
   })
 
-  test.each(['a job', 'a step'])(
-    'expires ends %s whose requests always time out',
-    async (shape) => {
-      await using mill = await openMill()
-      const breaker = breakerWith({ threshold: 1 })
-      const { id } = await mill.enqueue(call, 'a', { expires: '10m' })
-      const handlers = defineHandlers().handle(call, (_name, run) => {
-        const request = (): Promise<void> => breaker(run, () => hang(mill))
-        return shape === 'a job' ? request() : run.step('call', request)
-      })
-      expect(await mill.drain(handlers, { for: '11m' })).toHaveLength(15)
-      expect(await mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'expired' })
-      expect(await mill.health.attention()).toContainEqual(
-        expect.objectContaining({ subject: 'call', level: 'error' }),
-      )
-    },
-  )
+  for (const shape of ['a job', 'a step']) {
+    test(
+      `expires ends ${shape} whose requests always time out`,
+      slowUnless(shape === 'a job'),
+      async () => {
+        await using mill = await openMill()
+        const breaker = breakerWith({ threshold: 1 })
+        const { id } = await mill.enqueue(call, 'a', { expires: '10m' })
+        const handlers = defineHandlers().handle(call, (_name, run) => {
+          const request = (): Promise<void> => breaker(run, () => hang(mill))
+          return shape === 'a job' ? request() : run.step('call', request)
+        })
+        expect(await mill.drain(handlers, { for: '11m' })).toHaveLength(15)
+        expect(await mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'expired' })
+        expect(await mill.health.attention()).toContainEqual(
+          expect.objectContaining({ subject: 'call', level: 'error' }),
+        )
+      },
+    )
+  }
 })
 
 describe('work that may fail only once', () => {
   const replayed = { retry: { failures: 1, crashes: 100 } }
 
-  test.each([
+  for (const [title, options, step] of [
     ['a job with failures: 1', { retry: { failures: 1 } }, null],
     ['an at-most-once job', { retry: { failures: 1, crashes: 1 } }, null],
     ['a job that repeats only after a crash', replayed, null],
@@ -239,29 +243,32 @@ describe('work that may fail only once', () => {
     ['a step with the limit of its job', replayed, {}],
     ['a step with the limit of its kind', { steps: { retry: { failures: 1 } } }, {}],
     ['a step of an at-most-once job', { retry: { failures: 1, crashes: 1 } }, { timeout: '1h' }],
-  ] as const)(
-    '%s is not repeated after a lost response, and sets the hold',
-    async (_title, options, step) => {
-      await using mill = await openMill()
-      const pay = defineJob('pay', { input, queue, ...options })
-      const breaker = breakerWith({ threshold: 1, hold: '1h' })
-      const charged: string[] = []
-      const { id } = await mill.enqueue(pay, 'a')
-      await mill.enqueue(pay, 'b')
-      const handlers = defineHandlers().handle(pay, (name, run) => {
-        const charge = (): Promise<void> => breaker(run, () => (charged.push(name), hang(mill)))
-        return step === null ? charge() : run.step('charge', charge, step)
-      })
-      await mill.drain(handlers, { for: '59m' })
-      expect(charged).toEqual(['a'])
-      await mill.drain(handlers, { for: '3h' })
-      expect(charged).toEqual(['a', 'b'])
-      expect(await mill.jobs.get(id)).toMatchObject({
-        state: 'dead',
-        error: { message: expect.stringContaining('the request took longer than its timeout') },
-      })
-    },
-  )
+  ] as const) {
+    test(
+      `${title} is not repeated after a lost response, and sets the hold`,
+      slowUnless(/^(a job with failures|an at-most-once job|a step with atMostOnce)/.test(title)),
+      async () => {
+        await using mill = await openMill()
+        const pay = defineJob('pay', { input, queue, ...options })
+        const breaker = breakerWith({ threshold: 1, hold: '1h' })
+        const charged: string[] = []
+        const { id } = await mill.enqueue(pay, 'a')
+        await mill.enqueue(pay, 'b')
+        const handlers = defineHandlers().handle(pay, (name, run) => {
+          const charge = (): Promise<void> => breaker(run, () => (charged.push(name), hang(mill)))
+          return step === null ? charge() : run.step('charge', charge, step)
+        })
+        await mill.drain(handlers, { for: '59m' })
+        expect(charged).toEqual(['a'])
+        await mill.drain(handlers, { for: '3h' })
+        expect(charged).toEqual(['a', 'b'])
+        expect(await mill.jobs.get(id)).toMatchObject({
+          state: 'dead',
+          error: { message: expect.stringContaining('the request took longer than its timeout') },
+        })
+      },
+    )
+  }
 
   test('a step is not repeated if a limiter makes its request in the context of the handler', async () => {
     const breaker = breakerWith({ threshold: 1 })
@@ -303,28 +310,31 @@ describe('work that may fail only once', () => {
 })
 
 describe('other handlers', () => {
-  test.each([
+  for (const [title, options] of [
     ['the defaults', {}],
     [
       'a job limit of 1',
       { retry: { failures: 1, crashes: 100 }, steps: { retry: { failures: 2 } } },
     ],
-  ] as const)(
-    'a step with %s keeps its attempts, and its handler sees no error',
-    async (_title, options) => {
-      await using mill = await openMill()
-      const flow = defineJob('flow', { input, queue, ...options })
-      const [breaker, provider] = [breakerWith({ threshold: 1 }), providerOf(mill, 600)]
-      await mill.enqueue(flow, 'a')
-      const handlers = defineHandlers().handle(flow, async (name, run) => {
-        await run
-          .step('call', () => breaker(run, () => provider.request(name)))
-          .catch(() => provider.accepted.push('refund'))
-      })
-      await mill.drain(handlers, { for: '10m' })
-      expect(provider).toMatchObject({ refused: 20, accepted: ['a'] })
-    },
-  )
+  ] as const) {
+    test(
+      `a step with ${title} keeps its attempts, and its handler sees no error`,
+      slowUnless(title === 'the defaults'),
+      async () => {
+        await using mill = await openMill()
+        const flow = defineJob('flow', { input, queue, ...options })
+        const [breaker, provider] = [breakerWith({ threshold: 1 }), providerOf(mill, 600)]
+        await mill.enqueue(flow, 'a')
+        const handlers = defineHandlers().handle(flow, async (name, run) => {
+          await run
+            .step('call', () => breaker(run, () => provider.request(name)))
+            .catch(() => provider.accepted.push('refund'))
+        })
+        await mill.drain(handlers, { for: '10m' })
+        expect(provider).toMatchObject({ refused: 20, accepted: ['a'] })
+      },
+    )
+  }
 
   test('an outbox keeps its messages and their order', async () => {
     await using mill = await openMill()

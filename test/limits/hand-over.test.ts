@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, RateLimited, typed } from '../../src/index.ts'
 import type { Mill } from '../../src/index.ts'
 import { assertRunsRecordedOnce } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { countOf, heldRuns, manualReplicas, range } from './replicas.ts'
 import type { HeldRuns, ManualReplicas } from './replicas.ts'
@@ -91,16 +92,22 @@ const CHANGES: Readonly<Record<string, (mill: Mill) => Promise<unknown>>> = {
   'a hold': holdGroup,
 }
 
-test.each(Object.keys(CHANGES))('no successor starts past %s', async (name) => {
-  await using t = await backlog(5, 2)
-  using runs = await startUninformed(t, 2)
-  await CHANGES[name]?.(t.mill)
-  runs.end()
-  await t.completed(1)
-  await t.idle()
-  expect(t.statements.count(HAND_OVER)).toBe(1)
-  expect(runs.started).toEqual(['job0', 'job1'])
-})
+for (const name of Object.keys(CHANGES)) {
+  test(
+    `no successor starts past ${name}`,
+    slowUnless(name === 'a lower limit' || name === 'a hold'),
+    async () => {
+      await using t = await backlog(5, 2)
+      using runs = await startUninformed(t, 2)
+      await CHANGES[name]?.(t.mill)
+      runs.end()
+      await t.completed(1)
+      await t.idle()
+      expect(t.statements.count(HAND_OVER)).toBe(1)
+      expect(runs.started).toEqual(['job0', 'job1'])
+    },
+  )
+}
 
 test('successors pay for a new rate', async () => {
   await using t = await backlog(5)

@@ -9,6 +9,7 @@ import { executorOn } from '../support/executor.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { assertEachJobInOneTable } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import {
   countOf,
@@ -54,7 +55,7 @@ async function tokens(sql: Client, queue: unknown = 'api'): Promise<number | und
   return rows[0]?.tokens
 }
 
-test.each([
+for (const { what, change, leases } of [
   {
     what: 'a claim that waits for the lock counts the claim before it',
     change: 'nothing',
@@ -62,41 +63,43 @@ test.each([
   },
   { what: 'without the lock the limit is exceeded', change: 'no lock', leases: 4 },
   { what: 'with the snapshot of the statement the limit is exceeded', change: 'stable', leases: 4 },
-])('$what', async ({ change, leases }) => {
-  await using t = await manualReplicas()
-  await t.mill.queues.limit('api', { concurrency: 2 })
-  // Each claims its own kind, so that they do not meet at rows.
-  const kinds = [call, defineJob('report', { input, queue: 'api' })]
-  const mills = [await t.join(), await t.join()]
-  const claim = async (index: number) =>
-    mills[index]?.claim({ kinds: kinds.slice(index, index + 1), limit: 2 })
-  // The first claim of a client sends one more statement.
-  for (const [index, kind] of kinds.entries()) {
-    await t.mill.enqueue(kind, 'first')
-    await (await claim(index))?.[0]?.complete()
-    await t.mill.enqueueMany(kind, ['a', 'b'])
-  }
-  const { rows } = await t.sql.query(
-    `select pg_get_functiondef('${CAPACITY}'::regprocedure) as text`,
-  )
-  if (change === 'no lock') {
-    await t.sql.query(rows[0].text.replace('if takes_lock then', 'if false then'))
-    // Otherwise the claims would meet at the row of the usage.
-    await t.sql.query(
-      'alter table limit_usage drop constraint limit_usage_pkey; delete from limit_usage',
+]) {
+  test(`when two clients claim, ${what}`, slowUnless(change === 'nothing'), async () => {
+    await using t = await manualReplicas()
+    await t.mill.queues.limit('api', { concurrency: 2 })
+    // Each claims its own kind, so that they do not meet at rows.
+    const kinds = [call, defineJob('report', { input, queue: 'api' })]
+    const mills = [await t.join(), await t.join()]
+    const claim = async (index: number) =>
+      mills[index]?.claim({ kinds: kinds.slice(index, index + 1), limit: 2 })
+    // The first claim of a client sends one more statement.
+    for (const [index, kind] of kinds.entries()) {
+      await t.mill.enqueue(kind, 'first')
+      await (await claim(index))?.[0]?.complete()
+      await t.mill.enqueueMany(kind, ['a', 'b'])
+    }
+    const { rows } = await t.sql.query(
+      `select pg_get_functiondef('${CAPACITY}'::regprocedure) as text`,
     )
-  }
-  if (change === 'stable') await t.sql.query(`alter function ${CAPACITY} stable`)
-  await t.sql.query(`alter function ${CAPACITY} set lock_timeout = '1min'`)
-  const resume = await stopClaims(t)
-  const first = claim(0)
-  await untilBlocked(t.sql, 1)
-  const second = claim(1)
-  await untilBlocked(t.sql, 2)
-  await resume()
-  await Promise.all([first, second])
-  expect(await countOf(t.sql, 'leases')).toBe(leases)
-})
+    if (change === 'no lock') {
+      await t.sql.query(rows[0].text.replace('if takes_lock then', 'if false then'))
+      // Otherwise the claims would meet at the row of the usage.
+      await t.sql.query(
+        'alter table limit_usage drop constraint limit_usage_pkey; delete from limit_usage',
+      )
+    }
+    if (change === 'stable') await t.sql.query(`alter function ${CAPACITY} stable`)
+    await t.sql.query(`alter function ${CAPACITY} set lock_timeout = '1min'`)
+    const resume = await stopClaims(t)
+    const first = claim(0)
+    await untilBlocked(t.sql, 1)
+    const second = claim(1)
+    await untilBlocked(t.sql, 2)
+    await resume()
+    await Promise.all([first, second])
+    expect(await countOf(t.sql, 'leases')).toBe(leases)
+  })
+}
 
 test(
   'while a transaction holds the lock of a queue, its claims take nothing, and other queues go on',

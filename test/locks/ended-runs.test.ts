@@ -5,6 +5,7 @@ import type { Lock, Run, Worker } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { endOf, untilSuspended } from '../workflows/flows.ts'
 
@@ -76,41 +77,55 @@ function outcomeOf(request: Promise<unknown>): Promise<string> {
   )
 }
 
-test.each(cases)('%s stops waiting, and gets no new lock', async (_, place, end, error) => {
-  await using t = await manualSetup()
-  await using _held = await t.mill.lock('held', options)
-  const seen: string[] = []
-  const started = await start(t, place, async () => {
-    seen.push(await outcomeOf(t.mill.withLock('held', options, () => undefined)))
-    seen.push(await outcomeOf(t.mill.lock('free', options)))
-    seen.push(await outcomeOf(t.mill.tryLock('free', options)))
-  })
-  await until(async () => (await t.mill.locks.list())[0]?.waiting)
-  await end(t, started)
-  await until(() => seen.length === 3)
-  expect(seen).toEqual([error, error, error])
-})
+for (const [title, place, end, error] of cases) {
+  test(
+    `${title} stops waiting, and gets no new lock`,
+    slowUnless(place === inHandler),
+    async () => {
+      await using t = await manualSetup()
+      await using _held = await t.mill.lock('held', options)
+      const seen: string[] = []
+      const started = await start(t, place, async () => {
+        seen.push(await outcomeOf(t.mill.withLock('held', options, () => undefined)))
+        seen.push(await outcomeOf(t.mill.lock('free', options)))
+        seen.push(await outcomeOf(t.mill.tryLock('free', options)))
+      })
+      await until(async () => (await t.mill.locks.list())[0]?.waiting)
+      await end(t, started)
+      await until(() => seen.length === 3)
+      expect(seen).toEqual([error, error, error])
+    },
+  )
+}
 
-test.each(cases)('%s keeps its lock, and a finding names it', async (_, place, end) => {
-  await using t = await manualSetup()
-  using work = gate()
-  const findings = async () =>
-    (await t.mill.health.attention()).filter(({ rule }) => rule === 'lock-outlives-run')
-  const started = await start(t, place, () => t.mill.withLock('own', options, () => work.enter('')))
-  await until(() => work.now === 1)
-  await end(t, started)
-  await until(() => started.worker.running.length === 0)
-  t.clock.advance(1_000)
-  expect(await until(async () => (await findings())[0])).toMatchObject({
-    subject: 'own',
-    job: started.id,
-  })
-  expect(await t.mill.locks.list()).toMatchObject([{ owner: `${hostname()}:${process.pid}` }])
+for (const [title, place, end] of cases) {
+  test(
+    `${title} keeps its lock, and a finding names it`,
+    slowUnless(place === inHandler && end === timeOut),
+    async () => {
+      await using t = await manualSetup()
+      using work = gate()
+      const findings = async () =>
+        (await t.mill.health.attention()).filter(({ rule }) => rule === 'lock-outlives-run')
+      const started = await start(t, place, () =>
+        t.mill.withLock('own', options, () => work.enter('')),
+      )
+      await until(() => work.now === 1)
+      await end(t, started)
+      await until(() => started.worker.running.length === 0)
+      t.clock.advance(1_000)
+      expect(await until(async () => (await findings())[0])).toMatchObject({
+        subject: 'own',
+        job: started.id,
+      })
+      expect(await t.mill.locks.list()).toMatchObject([{ owner: `${hostname()}:${process.pid}` }])
 
-  work.open()
-  await until(() => t.mill.tryLock('own', options))
-  expect(await findings()).toEqual([])
-})
+      work.open()
+      await until(() => t.mill.tryLock('own', options))
+      expect(await findings()).toEqual([])
+    },
+  )
+}
 
 test.each<[string, (work: Work, run: Run) => Promise<unknown>]>([
   ['its step ends', (work, run) => run.step('pay', work)],

@@ -5,6 +5,7 @@ import type { Run } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 
 const copy = defineJob('copy', { carry: { row: 0 }, retry: { failures: 1 } })
@@ -54,7 +55,7 @@ test('a handler that returns at the abort keeps no carry, which may be ahead of 
   expect(job?.carry).not.toEqual({ row: 3 })
 })
 
-test.each<[string, Work]>([
+for (const [title, work] of [
   ['a result', (_run, aborted) => aborted()],
   [
     'a follow-up',
@@ -81,16 +82,28 @@ test.each<[string, Work]>([
       }),
   ],
   ['a handler that continues', (_run, aborted) => aborted().then(() => new Promise(() => {}))],
-])('%s after the grace period does not count, and the job is released', async (_title, work) => {
-  await using bench = await manualSetup()
-  const { sql } = bench
-  expect(await outlastGrace(bench, work)).toMatchObject({ state: 'pending', failures: 0, run: 1 })
-  expect((await sql.query('select outcome from timeline where run = 1')).rows).toEqual([
-    { outcome: 'released' },
-  ])
-  expect((await sql.query('select kind from jobs')).rows).toEqual([{ kind: 'copy' }])
-  expect((await sql.query("select name from steps where outcome <> 'waiting'")).rows).toEqual([])
-})
+] satisfies [string, Work][]) {
+  test(
+    `${title} after the grace period does not count, and the job is released`,
+    slowUnless(['a result', 'GiveUp', 'a step', 'a final transaction'].includes(title)),
+    async () => {
+      await using bench = await manualSetup()
+      const { sql } = bench
+      expect(await outlastGrace(bench, work)).toMatchObject({
+        state: 'pending',
+        failures: 0,
+        run: 1,
+      })
+      expect((await sql.query('select outcome from timeline where run = 1')).rows).toEqual([
+        { outcome: 'released' },
+      ])
+      expect((await sql.query('select kind from jobs')).rows).toEqual([{ kind: 'copy' }])
+      expect((await sql.query("select name from steps where outcome <> 'waiting'")).rows).toEqual(
+        [],
+      )
+    },
+  )
+}
 
 test('a stop logs the jobs that it waits for', async () => {
   const lines: object[] = []

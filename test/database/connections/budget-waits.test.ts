@@ -5,6 +5,7 @@ import { testMill } from '../../../src/testing/index.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 import { endOf } from '../../workflows/flows.ts'
 
@@ -72,36 +73,39 @@ test(
   },
 )
 
-test.each(['handler', 'consumer'])(
-  'a session that the server has ended returns its permit, although its %s hangs',
-  async (user) => {
-    await using t = await manualSetup({ connections: 4 })
-    using hung = gate()
-    const stop = new AbortController()
-    const hang = async (tx: Transaction): Promise<void> => {
-      const { rows } = await tx.query<{ pid: string }>('select pg_backend_pid()::text as pid')
-      await hung.enter(rows[0]?.pid ?? '')
-    }
-    await t.mill
-      .worker()
-      .handle(holder, (_, run) => run.transaction(hang))
-      .handle(book, (_, run) => run.transaction(async () => undefined))
-      .start()
-    await (user === 'handler' ? t.mill.enqueue(holder) : t.mill.publish(orders, 1))
-    const consuming = t.mill.consume(orders, { as: 'books', signal: stop.signal }, (_, tx) =>
-      hang(tx),
-    )
-    await until(() => hung.now === 1)
-    const { id } = await t.mill.enqueue(book)
-    await t.sql.query('select pg_terminate_backend($1)', [hung.names[0]])
+for (const user of ['handler', 'consumer']) {
+  test(
+    `a session that the server has ended returns its permit, although its ${user} hangs`,
+    slowUnless(user === 'handler'),
+    async () => {
+      await using t = await manualSetup({ connections: 4 })
+      using hung = gate()
+      const stop = new AbortController()
+      const hang = async (tx: Transaction): Promise<void> => {
+        const { rows } = await tx.query<{ pid: string }>('select pg_backend_pid()::text as pid')
+        await hung.enter(rows[0]?.pid ?? '')
+      }
+      await t.mill
+        .worker()
+        .handle(holder, (_, run) => run.transaction(hang))
+        .handle(book, (_, run) => run.transaction(async () => undefined))
+        .start()
+      await (user === 'handler' ? t.mill.enqueue(holder) : t.mill.publish(orders, 1))
+      const consuming = t.mill.consume(orders, { as: 'books', signal: stop.signal }, (_, tx) =>
+        hang(tx),
+      )
+      await until(() => hung.now === 1)
+      const { id } = await t.mill.enqueue(book)
+      await t.sql.query('select pg_terminate_backend($1)', [hung.names[0]])
 
-    await endOf(t, id)
-    expect([(await t.mill.jobs.get(id))?.state, hung.now]).toEqual(['completed', 1])
-    stop.abort()
-    hung.open()
-    await Promise.allSettled([consuming])
-  },
-)
+      await endOf(t, id)
+      expect([(await t.mill.jobs.get(id))?.state, hung.now]).toEqual(['completed', 1])
+      stop.abort()
+      hung.open()
+      await Promise.allSettled([consuming])
+    },
+  )
+}
 
 test('a deadlock of a lock and the only connection costs one failure', async () => {
   await using t = await setup({ connections: 4 })

@@ -7,6 +7,7 @@ import { defineJob, defineOutbox, defineStream, typed } from '../../../src/index
 import type { TransactionProducer } from '../../../src/index.ts'
 import { setup } from '../../support/mill.ts'
 import { pgBouncerVersion, startPgBouncer } from '../../support/pgbouncer.ts'
+import { slowUnless } from '../../support/tags.ts'
 
 const number = typed<number>()
 const plain = defineJob('plain', { input: number, signals: { go: number } })
@@ -139,9 +140,8 @@ describe.skipIf(pgBouncerVersion() === undefined)(
       expect(await t.written()).toEqual(WRITTEN)
     })
 
-    test.each(['own', 'own named', 'library', 'library named'] as const)(
-      'in run.transaction: %s',
-      async (form) => {
+    for (const form of ['own', 'own named', 'library', 'library named'] as const) {
+      test(`in run.transaction: ${form}`, slowUnless(form === 'own'), async () => {
         await using t = await behindPooler()
         const { id } = await t.direct.enqueue(outer)
         const inLibrary = (tx: PoolClient) => t.callEach(t.mill.in(tx))
@@ -155,21 +155,23 @@ describe.skipIf(pgBouncerVersion() === undefined)(
         await worker.start()
         await expect.poll(() => t.direct.jobs.get(id)).toMatchObject({ state: 'completed' })
         expect(await t.written()).toEqual(WRITTEN)
-      },
-    )
+      })
+    }
 
-    test.each(['own', 'library'] as const)('in consume: %s', async (form) => {
-      await using t = await behindPooler()
-      await t.direct.publish(trigger, 1)
-      const stop = new AbortController()
-      const options = { as: 'reader', lease: '1h', signal: stop.signal } as const
-      const batch = (tx: TransactionProducer) => t.callEach(tx).finally(() => stop.abort())
-      await (form === 'own'
-        ? t.mill.consume(trigger, options, (_events, tx) => batch(tx))
-        : t.mill.consume(trigger, { ...options, transaction: t.db }, (_events, tx) =>
-            batch(t.mill.in(tx)),
-          ))
-      expect(await t.written()).toEqual(WRITTEN)
-    })
+    for (const form of ['own', 'library'] as const) {
+      test(`in consume: ${form}`, slowUnless(form === 'own'), async () => {
+        await using t = await behindPooler()
+        await t.direct.publish(trigger, 1)
+        const stop = new AbortController()
+        const options = { as: 'reader', lease: '1h', signal: stop.signal } as const
+        const batch = (tx: TransactionProducer) => t.callEach(tx).finally(() => stop.abort())
+        await (form === 'own'
+          ? t.mill.consume(trigger, options, (_events, tx) => batch(tx))
+          : t.mill.consume(trigger, { ...options, transaction: t.db }, (_events, tx) =>
+              batch(t.mill.in(tx)),
+            ))
+        expect(await t.written()).toEqual(WRITTEN)
+      })
+    }
   },
 )

@@ -55,29 +55,33 @@ async function hasSession(url: string, condition: string): Promise<boolean> {
   return (await runSql(url, text)).length > 0
 }
 
-test('mill.listen continues if its test notification reaches the other server', async () => {
-  await using blue = await freshDatabase()
-  await using green = await freshDatabase(DEFAULT_TEMPLATE)
-  await runSql(blue.url, `alter database ${blue.name} set default_transaction_read_only = on`)
-  let probes = 0
-  await using address = await proxyTo(green.url, {
-    reject(startup) {
-      if (startup.includes('wake-up proof') && (probes += 1) === 2)
-        startup.write(blue.name, startup.indexOf(green.name))
-      return undefined
-    },
-  })
-  await using t = await manualSetup({ schema, database: address.url })
-  await using listener = t.mill.listen('news')
-  await listener.ready()
-  let next: unknown
-  const record = (result: unknown) => (next = result)
-  void listener[Symbol.asyncIterator]().next().then(record, record)
-  address.reset()
-  await advanceUntil(t, 200, () => next)
-  expect(next).toMatchObject({ value: { type: 'resync' } })
-  expect(probes).toBeGreaterThan(2)
-})
+test(
+  'mill.listen continues if its test notification reaches the other server',
+  { tags: ['slow'] },
+  async () => {
+    await using blue = await freshDatabase()
+    await using green = await freshDatabase(DEFAULT_TEMPLATE)
+    await runSql(blue.url, `alter database ${blue.name} set default_transaction_read_only = on`)
+    let probes = 0
+    await using address = await proxyTo(green.url, {
+      reject(startup) {
+        if (startup.includes('wake-up proof') && (probes += 1) === 2)
+          startup.write(blue.name, startup.indexOf(green.name))
+        return undefined
+      },
+    })
+    await using t = await manualSetup({ schema, database: address.url })
+    await using listener = t.mill.listen('news')
+    await listener.ready()
+    let next: unknown
+    const record = (result: unknown) => (next = result)
+    void listener[Symbol.asyncIterator]().next().then(record, record)
+    address.reset()
+    await advanceUntil(t, 200, () => next)
+    expect(next).toMatchObject({ value: { type: 'resync' } })
+    expect(probes).toBeGreaterThan(2)
+  },
+)
 
 describe.each([
   ['node-postgres', (url: string) => url],

@@ -7,6 +7,7 @@ import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup, SetupOptions } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { repeatUntilStopped } from '../../support/repeat.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -205,18 +206,21 @@ test(
   },
 )
 
-test.each(LISTENER_OR_NOT)(
-  'a job inserted with an older due time and without a notification is found, with $wake',
-  async ({ wake }) => {
-    await using bench = await idleWorker({ wake })
-    const { mill, sql, started } = bench
-    await insertUnannouncedJob(sql)
-    // With a listener it would be found by the poll, after 30 s; other jobs that are claimed bring it forward.
-    if (wake === 'listen') await mill.enqueue(visit, 'another', { delay: 100 })
-    await bench.pass(5_000, 250)
-    await until(() => started.includes('old'))
-  },
-)
+for (const { wake } of LISTENER_OR_NOT) {
+  test(
+    `a job inserted with an older due time and without a notification is found, with ${wake}`,
+    slowUnless(wake === 'poll'),
+    async () => {
+      await using bench = await idleWorker({ wake })
+      const { mill, sql, started } = bench
+      await insertUnannouncedJob(sql)
+      // With a listener it would be found by the poll, after 30 s; other jobs that are claimed bring it forward.
+      if (wake === 'listen') await mill.enqueue(visit, 'another', { delay: 100 })
+      await bench.pass(5_000, 250)
+      await until(() => started.includes('old'))
+    },
+  )
+}
 
 test('lone jobs need no rescans of their own, and an unannounced job is still found', async () => {
   await using bench = await idleWorker()

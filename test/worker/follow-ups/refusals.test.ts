@@ -80,25 +80,35 @@ function failOnce(run: Run): void {
 }
 
 describe('an unnamed follow-up in a kind with a carry', () => {
-  test.each<[string, Body]>([
+  for (const [title, body] of [
     ['in the first run', enqueueUnnamed],
     ['in a later run', inOrder(failOnce, enqueueUnnamed)],
     ['if the handler catches errors', (run) => enqueueUnnamed(run).catch(() => null)],
     ['in a workflow', inOrder(sleep, enqueueUnnamed)],
     ['in the final transaction', (run) => run.transaction(() => enqueueUnnamed(run))],
-  ])('is refused %s, and a name continues the job', async (_, body) => {
-    await using t = await start()
-    await t.assertRefused(release(body), UNNAMED)
-    expect(await t.finish(ask)).toEqual(['ask'])
-  })
+  ] satisfies [string, Body][]) {
+    test(
+      `is refused ${title}, and a name continues the job`,
+      slowUnless(title === 'in the first run'),
+      async () => {
+        await using t = await start()
+        await t.assertRefused(release(body), UNNAMED)
+        expect(await t.finish(ask)).toEqual(['ask'])
+      },
+    )
+  }
 
-  test('is not skipped by a checkpoint, if the handler does not await it', async () => {
-    await using t = await start()
-    await t.assertRefused(release(once(enqueueUnnamed)), UNNAMED)
-    expect(await t.finish(once(ask))).toEqual(['ask'])
-  })
+  test(
+    'is not skipped by a checkpoint, if the handler does not await it',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await start()
+      await t.assertRefused(release(once(enqueueUnnamed)), UNNAMED)
+      expect(await t.finish(once(ask))).toEqual(['ask'])
+    },
+  )
 
-  test('rolls back the transaction of a library', async () => {
+  test('rolls back the transaction of a library', { tags: ['slow'] }, async () => {
     await using t = await start()
     const sql = postgres(await databaseOfFile(), { max: 1 })
     onTestFinished(() => sql.end())
@@ -108,7 +118,7 @@ describe('an unnamed follow-up in a kind with a carry', () => {
     expect(await t.finish(ask)).toEqual(['ask'])
   })
 
-  test('is refused in a batch', async () => {
+  test('is refused in a batch', { tags: ['slow'] }, async () => {
     await using t = await start()
     const batch = defineHandlers().handleMany(
       order,
@@ -135,17 +145,13 @@ const WAITS: Record<string, Body> = {
 
 describe('a follow-up before a wait', () => {
   for (const [title, wait] of Object.entries(WAITS)) {
-    test(
-      `is refused before ${title} begins`,
-      slowUnless(/once|arrived|^call$/.test(title)),
-      async () => {
-        await using t = await start()
-        await t.mill.signal(order, t.id, 'go', null)
-        await t.assertRefused(release(inOrder(ask, wait)), BEFORE_WAIT)
-        expect(await collect(t.mill.jobs.steps(t.id))).toEqual([])
-        expect(await t.finish(inOrder(wait, ask))).toEqual(['ask'])
-      },
-    )
+    test(`is refused before ${title} begins`, slowUnless(title.endsWith('at once')), async () => {
+      await using t = await start()
+      await t.mill.signal(order, t.id, 'go', null)
+      await t.assertRefused(release(inOrder(ask, wait)), BEFORE_WAIT)
+      expect(await collect(t.mill.jobs.steps(t.id))).toEqual([])
+      expect(await t.finish(inOrder(wait, ask))).toEqual(['ask'])
+    })
   }
 
   test.each<[string, Body]>([
@@ -163,7 +169,7 @@ describe('a follow-up before a wait', () => {
       'in a parallel branch',
       (run) => Promise.all([sleep(run), run.step('step', () => null).then(() => ask(run))]),
     ],
-  ])('is refused if it is enqueued %s', async (_, body) => {
+  ])('is refused if it is enqueued %s', { tags: ['slow'] }, async (_, body) => {
     await using t = await start()
     await t.assertRefused(release(body), BEFORE_WAIT)
   })
@@ -191,11 +197,15 @@ describe('a follow-up before a wait', () => {
     expect(mails.map(String).toSorted()).toEqual(['ask', 'other'])
   })
 
-  test('is refused if a wait of an earlier run would suspend the job again', async () => {
-    await using t = await start()
-    await t.mill.drain(release(both))
-    await t.assertRefused(release(inOrder(ask, both)), BEFORE_WAIT)
-  })
+  test(
+    'is refused if a wait of an earlier run would suspend the job again',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await start()
+      await t.mill.drain(release(both))
+      await t.assertRefused(release(inOrder(ask, both)), BEFORE_WAIT)
+    },
+  )
 })
 
 test.each<[string, Body]>([

@@ -20,7 +20,9 @@ const INTERRUPTIONS: Record<string, (run: Campaign, bench: ManualSetup) => Promi
 
 describe.each(Object.entries(INTERRUPTIONS))('after %s', (name, interrupt) => {
   for (const order of ['enqueue advance stop', 'enqueue stop advance', 'advance enqueue stop']) {
-    const isQuick = name === 'an error' || order === 'enqueue advance stop'
+    const isQuick =
+      name === 'an error' ||
+      (name === 'a checkpoint and an error' && order === 'enqueue advance stop')
     test(`a loop has each follow-up once: ${order}`, slowUnless(isQuick), async () => {
       const result = await complete(async (run, bench) => {
         while (run.carry.next < 5) {
@@ -53,7 +55,7 @@ test.each([
   },
 )
 
-test('a partner that allows one page per run loses no page', async () => {
+test('a partner that allows one page per run loses no page', { tags: ['slow'] }, async () => {
   const { mails } = await complete(async (run) => {
     const page = (run.carry.next += 1)
     for (const row of 'ab') await run.enqueue(mail, `${page}${row}`, { name: `${page}${row}` })
@@ -65,7 +67,7 @@ test('a partner that allows one page per run loses no page', async () => {
 test.each([
   ['identical', () => 'tick'],
   ['random', () => randomUUID()],
-])('a loop with %s inputs has one job per iteration', async (_title, input) => {
+])('a loop with %s inputs has one job per iteration', { tags: ['slow'] }, async (_title, input) => {
   const { mails } = await complete(async (run) => {
     for (; run.carry.next < 5; run.carry.next += 1) {
       await run.enqueue(mail, input(), { name: `mail ${run.carry.next}` })

@@ -5,6 +5,7 @@ import { defineHandlers, defineJob, typed } from 'millrace'
 import type { Run } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { databaseOfFile, poolOfFile } from '../../support/file-database.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { beforeWait, PROGRAMS, randomCounter } from './unnamed-programs.ts'
 import type { Tools } from './unnamed-programs.ts'
 
@@ -74,7 +75,11 @@ async function halfDone(title: string, program: (tools: Tools) => Promise<void>)
 describe.each(Object.entries(PROGRAMS))(
   'what 0.7.0 has saved for %s',
   (title, [program, count]) => {
-    test('is written once if the upgrade adds names', async () => {
+    const options = slowUnless(
+      title === 'a loop that repeats its last item' || title === 'a counter',
+    )
+
+    test('is written once if the upgrade adds names', options, async () => {
       await using t = await halfDone(title, program)
       expect(await t.finish((run) => program(toolsOf(run)))).toBe(count)
     })
@@ -113,7 +118,7 @@ describe.each(['a call before a wait', 'a named call before a wait'])('%s of 0.7
     ['its wait is over', (run) => beforeWait(toolsOf(run))],
     ['it moves into a transaction', askNow],
     ['it moves after the wait', askAtEnd],
-  ])('is written once if %s', async (_, body) => {
+  ])('is written once if %s', slowUnless(title === 'a call before a wait'), async (_, body) => {
     await using t = await halfDone(title, beforeWait)
     expect(await t.finish(body)).toBe(1)
   })

@@ -161,7 +161,7 @@ test('a lock that is meant to expire does not stop a transaction', async () => {
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed' })
 })
 
-test('a lock whose renewal gets no response is no failure', async () => {
+test('a lock whose renewal gets no response is no failure', { tags: ['slow'] }, async () => {
   await using db = await failingDatabase()
   using running = gate()
   const kind = defineJob('report', { lease: '1h', retry })

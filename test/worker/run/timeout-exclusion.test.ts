@@ -8,6 +8,7 @@ import { gate } from '../../support/gate.ts'
 import type { Gate } from '../../support/gate.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 import { endOf } from '../../workflows/flows.ts'
 
@@ -71,6 +72,13 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   },
 }
 
+const BASIC = new Set([
+  'a handler under a limit',
+  'a step with its own timeout',
+  'a handler with a live key',
+  'a delivery with a key',
+])
+
 async function timeOut(t: ManualSetup, calls: Gate, scenario: Scenario) {
   const worker = t.mill.worker({ grace: 0 })
   const { id } = await scenario(t.mill, worker, () => calls.enter(''))
@@ -80,23 +88,26 @@ async function timeOut(t: ManualSetup, calls: Gate, scenario: Scenario) {
   return { id, worker }
 }
 
-test.each(Object.entries(scenarios))(
-  'after a timeout, nothing starts until %s has ended',
-  async (_, scenario) => {
-    await using t = await manualSetup()
-    using calls = gate()
-    const { id } = await timeOut(t, calls, scenario)
-    for (let turns = 0; turns < 4; turns += 1) t.clock.advance(await pause(20, 500))
-    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running', run: 1 })
+for (const [title, scenario] of Object.entries(scenarios)) {
+  test(
+    `after a timeout, nothing starts until ${title} has ended`,
+    slowUnless(BASIC.has(title)),
+    async () => {
+      await using t = await manualSetup()
+      using calls = gate()
+      const { id } = await timeOut(t, calls, scenario)
+      for (let turns = 0; turns < 4; turns += 1) t.clock.advance(await pause(20, 500))
+      expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running', run: 1 })
 
-    calls.open()
-    await endOf(t, id)
-    const job = await t.mill.jobs.get(id)
-    expect([job?.state, calls.names.length, calls.peak]).toEqual(['completed', 2, 1])
-    // It has not waited for a whole lease.
-    expect(t.clock.now() - Number(job?.createdAt)).toBeLessThan(70_000)
-  },
-)
+      calls.open()
+      await endOf(t, id)
+      const job = await t.mill.jobs.get(id)
+      expect([job?.state, calls.names.length, calls.peak]).toEqual(['completed', 2, 1])
+      // It has not waited for a whole lease.
+      expect(t.clock.now() - Number(job?.createdAt)).toBeLessThan(70_000)
+    },
+  )
+}
 
 test('a handler that never ends keeps its lease for one more period', async () => {
   await using t = await manualSetup()

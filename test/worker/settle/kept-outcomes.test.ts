@@ -94,7 +94,7 @@ for (const sqlstate of ['53200', '42501', 'XX000']) {
 for (const sqlstate of ['XX000', '53200']) {
   test(
     `after writes have failed with ${sqlstate}, recovery waits for the outcomes of other workers`,
-    slowUnless(sqlstate === 'XX000'),
+    { tags: ['slow'] },
     async () => {
       await using db = await failingDatabase()
       await using owner = await manualSetup({ schema: db.admin.schema })

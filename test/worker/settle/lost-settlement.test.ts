@@ -11,6 +11,7 @@ import {
 import { notices } from '../../support/notices.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', {
@@ -22,49 +23,52 @@ const visit = defineJob('visit', {
 // Has no result.
 const noResult = defineJob('no-result', { input: typed<string>() })
 
-test.each([
+for (const [statement, kind, names, settled] of [
   ['complete_alike_runs', noResult, ['a', 'b', 'c'], { jobs: 3, ready: 0, leases: 0, finished: 3 }],
   ['complete_runs', visit, ['a', 'b', 'c'], { jobs: 3, ready: 0, leases: 0, finished: 3 }],
   ['settle_runs', visit, ['a', 'b', 'fails'], { jobs: 3, ready: 1, leases: 0, finished: 2 }],
-] as const)(
-  '%s that committed and whose response was lost is found, not repeated, and no lost lease is reported',
-  async (statement, kind, names, settled) => {
-    await using proxy = await proxyTo(await databaseOfFile())
-    await using bench = await setup({ database: proxy.url })
-    const { mill, sql, schema } = bench
-    using log = notices(schema)
-    using statements = watchStatements(schema)
-    using runs = gate()
-    const signals: AbortSignal[] = []
-    const worker = mill
-      .worker()
-      .handle(visit, async (name, run) => {
-        signals.push(run.signal)
-        await runs.enter(name)
-        if (name === 'fails') throw new Error('no')
-        return name
-      })
-      .handle(noResult, async (name, run) => {
-        signals.push(run.signal)
-        await runs.enter(name)
-      })
-    await mill.enqueueMany<typeof noResult | typeof visit>(kind, names)
-    await worker.start()
-    await until(() => runs.now === 3)
-    const lost = proxy.dropResponse(statement)
-    runs.open()
-    await lost
-    await until(() => statements.count('settled_runs') === 1)
-    await statements.quiet()
+] as const) {
+  test(
+    `${statement} that committed and whose response was lost is found, not repeated, and no lost lease is reported`,
+    slowUnless(statement === 'settle_runs'),
+    async () => {
+      await using proxy = await proxyTo(await databaseOfFile())
+      await using bench = await setup({ database: proxy.url })
+      const { mill, sql, schema } = bench
+      using log = notices(schema)
+      using statements = watchStatements(schema)
+      using runs = gate()
+      const signals: AbortSignal[] = []
+      const worker = mill
+        .worker()
+        .handle(visit, async (name, run) => {
+          signals.push(run.signal)
+          await runs.enter(name)
+          if (name === 'fails') throw new Error('no')
+          return name
+        })
+        .handle(noResult, async (name, run) => {
+          signals.push(run.signal)
+          await runs.enter(name)
+        })
+      await mill.enqueueMany<typeof noResult | typeof visit>(kind, names)
+      await worker.start()
+      await until(() => runs.now === 3)
+      const lost = proxy.dropResponse(statement)
+      runs.open()
+      await lost
+      await until(() => statements.count('settled_runs') === 1)
+      await statements.quiet()
 
-    expect(await countRows(sql, schema)).toEqual(settled)
-    await assertEachJobInOneTable(sql, schema)
-    await assertRunsRecordedOnce(sql, schema)
-    expect(statements.count(statement)).toBe(1)
-    expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
-    expect(signals.map((signal) => signal.aborted)).toEqual([false, false, false])
-  },
-)
+      expect(await countRows(sql, schema)).toEqual(settled)
+      await assertEachJobInOneTable(sql, schema)
+      await assertRunsRecordedOnce(sql, schema)
+      expect(statements.count(statement)).toBe(1)
+      expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
+      expect(signals.map((signal) => signal.aborted)).toEqual([false, false, false])
+    },
+  )
+}
 
 test('a settlement that did not commit is repeated until it has', { tags: ['slow'] }, async () => {
   await using proxy = await proxyTo(await databaseOfFile())

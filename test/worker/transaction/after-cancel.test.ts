@@ -4,6 +4,7 @@ import { CancelledError, defineJob, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { until } from '../../support/until.ts'
 import { warningsInto } from '../../support/warnings.ts'
 
@@ -25,52 +26,57 @@ async function untilEnded(t: Setup, id: string) {
   return t.mill.jobs.get(id)
 }
 
-test.each([
+for (const [owner, failures] of [
   ['the worker', 1],
   ['the worker', 5],
   ['a library', 1],
   ['a library', 5],
-])(
-  'no step starts in a transaction of %s after a cancel, with %i attempts',
-  async (owner, failures) => {
-    const warnings: string[] = []
-    await using t = await unnotified(warnings)
-    const pool = poolOf(t)
-    const ran: string[] = []
-    let signal: AbortSignal | undefined
-    function step(run: Run<typeof order>, name: string) {
-      const fn = async () => void ran.push(name)
-      const options = { retry: { failures } }
-      return owner === 'a library'
-        ? run.transaction(name, pool, fn, options)
-        : run.transaction(name, fn, options)
-    }
-    const { id } = await t.mill.enqueue(order)
-    const worker = () =>
-      t.mill.worker().handle(order, async (_, run) => {
-        signal = run.signal
-        await step(run, 'before')
-        if (run.number === 1) await t.mill.jobs.cancel(id, { by: 'ada' })
-        await Promise.all([step(run, 'after'), step(run, 'after too')]).catch(() =>
-          ran.push('catch'),
-        )
-      })
-    await worker().start()
+] as const) {
+  test(
+    `no step starts in a transaction of ${owner} after a cancel, with ${failures} attempts`,
+    slowUnless(owner === 'the worker' ? failures === 5 : failures === 1),
+    async () => {
+      const warnings: string[] = []
+      await using t = await unnotified(warnings)
+      const pool = poolOf(t)
+      const ran: string[] = []
+      let signal: AbortSignal | undefined
+      function step(run: Run<typeof order>, name: string) {
+        const fn = async () => void ran.push(name)
+        const options = { retry: { failures } }
+        return owner === 'a library'
+          ? run.transaction(name, pool, fn, options)
+          : run.transaction(name, fn, options)
+      }
+      const { id } = await t.mill.enqueue(order)
+      const worker = () =>
+        t.mill.worker().handle(order, async (_, run) => {
+          signal = run.signal
+          await step(run, 'before')
+          if (run.number === 1) await t.mill.jobs.cancel(id, { by: 'ada' })
+          await Promise.all([step(run, 'after'), step(run, 'after too')]).catch(() =>
+            ran.push('catch'),
+          )
+        })
+      await worker().start()
 
-    expect(await untilEnded(t, id)).toMatchObject({ state: 'cancelled', failures: 0 })
-    expect(ran).toEqual(['before'])
-    expect(signal?.reason).toEqual(new CancelledError(id, 'ada'))
-    expect(await t.mill.jobs.count({ kind: refund })).toMatchObject({ value: 1 })
-    expect(warnings).toEqual([])
+      expect(await untilEnded(t, id)).toMatchObject({ state: 'cancelled', failures: 0 })
+      expect(ran).toEqual(['before'])
+      expect(signal?.reason).toEqual(new CancelledError(id, 'ada'))
+      expect(await t.mill.jobs.count({ kind: refund })).toMatchObject({ value: 1 })
+      expect(warnings).toEqual([])
 
-    // The refused steps have used no attempt.
-    await t.sql.query(`delete from ready where kind = 'refund'; update finished set hook_id = null`)
-    await t.mill.jobs.retry(id)
-    await worker().start()
-    expect(await untilEnded(t, id)).toMatchObject({ state: 'completed' })
-    expect(ran.toSorted()).toEqual(['after', 'after too', 'before'])
-  },
-)
+      // The refused steps have used no attempt.
+      await t.sql.query(
+        `delete from ready where kind = 'refund'; update finished set hook_id = null`,
+      )
+      await t.mill.jobs.retry(id)
+      await worker().start()
+      expect(await untilEnded(t, id)).toMatchObject({ state: 'completed' })
+      expect(ran.toSorted()).toEqual(['after', 'after too', 'before'])
+    },
+  )
+}
 
 test.each([
   { isPaid: true, isRewritten: false, status: 'expired', warned: 1 },

@@ -8,6 +8,7 @@ import { databaseOfFile, freshSchema } from '../../support/file-database.ts'
 import { startMigratedPglite, startPglite } from '../../support/pglite.ts'
 import { postgres3 } from '../../support/postgres-3.ts'
 import { runSql } from '../../support/sql.ts'
+import { slowUnless } from '../../support/tags.ts'
 
 const UUID = '0b0e8f1c-52f3-4c5e-9f43-6a1d2c3b4a59'
 const AT = '2027-01-05 09:00:00.123456'
@@ -183,20 +184,23 @@ async function withParsers(driver: string): Promise<Mill> {
   return openOn(library(url, { ...TYPES, transform: postgres.camel }))
 }
 
-test.each([
+for (const [driver, key] of [
   ['node-postgres', 'user_id'],
   ['postgres.js', 'userId'],
   ['postgres.js 3', 'userId'],
   ['embedded', 'user_id'],
-])(
-  "on %s, the application's parsers and transforms apply only to tx.query",
-  async (driver, key) => {
-    await using mill = await withParsers(driver)
-    const seen = await inTransaction(mill, async (tx) => [
-      (await tx.query('select 7 as user_id')).rows,
-      (await tx.enqueue(mail)).outcome,
-      (await tx.jobs.cancel({ kind: mail, dedupKey: 'key' })).applied,
-    ])
-    expect(seen).toEqual([[{ [key]: { text: '7' } }], 'inserted', 1])
-  },
-)
+] as const) {
+  test(
+    `on ${driver}, the application's parsers and transforms apply only to tx.query`,
+    slowUnless(driver === 'node-postgres' || driver === 'postgres.js'),
+    async () => {
+      await using mill = await withParsers(driver)
+      const seen = await inTransaction(mill, async (tx) => [
+        (await tx.query('select 7 as user_id')).rows,
+        (await tx.enqueue(mail)).outcome,
+        (await tx.jobs.cancel({ kind: mail, dedupKey: 'key' })).applied,
+      ])
+      expect(seen).toEqual([[{ [key]: { text: '7' } }], 'inserted', 1])
+    },
+  )
+}

@@ -193,7 +193,7 @@ test("an abort of the caller's PGlite is final too", SLOW, async () => {
   expect(calls).not.toContain('write')
 })
 
-test('a creation that cannot be synced fails, and leaves no database', async () => {
+test('a creation that cannot be synced fails, and leaves no database', SLOW, async () => {
   fail('sync', 'EIO')
   await expect(open(directory)).rejects.toThrow('could not be opened (EIO')
   expect(existsSync(join(directory, 'PG_VERSION'))).toBe(false)
