@@ -9,6 +9,7 @@ import {
   TARGET,
   UNLISTED,
 } from './job-cases.ts'
+import { slowUnless } from '../support/tags.ts'
 import type { Condition, JobChange } from './job-cases.ts'
 import { jobRows } from './job-rows.ts'
 import type { Traits } from './job-rows.ts'
@@ -108,14 +109,21 @@ describe.each(CASES)('$verb of a $state job by $via', ({ verb, change, via, stat
     }
   }
 
-  test.each([...selections])('with %s, only the target changes', async (_title, selection) => {
-    const names = await storeJobs(selection, state)
-    const changed = await changedBy(t(), () => applyFilter(change, via, selection))
-    const jobs = changed.filter((owner) => owner !== `${TARGET}/link`)
-    expect(jobs.map((id) => names.get(id) ?? id)).toEqual(['target'])
-  })
+  // Commands and routes pass their filter to the API, so one state of each is quick.
+  const options = slowUnless(via === 'api' || state === change.states[0]?.[0])
 
-  test('with an id, its twin is spared', async () => {
+  test.each([...selections])(
+    'with %s, only the target changes',
+    options,
+    async (_title, selection) => {
+      const names = await storeJobs(selection, state)
+      const changed = await changedBy(t(), () => applyFilter(change, via, selection))
+      const jobs = changed.filter((owner) => owner !== `${TARGET}/link`)
+      expect(jobs.map((id) => names.get(id) ?? id)).toEqual(['target'])
+    },
+  )
+
+  test('with an id, its twin is spared', options, async () => {
     await storeJobs([['id', { bystander: {} }]], state)
     expect(await changedBy(t(), () => applyToId(change, via))).toEqual([TARGET])
   })

@@ -3,6 +3,7 @@ import { millrace, millraceProcess, moduleFolder, startMillrace } from '../suppo
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 
 let database: FreshDatabase
@@ -84,13 +85,17 @@ test('work --once runs the due jobs and exits 0, although the module has a timer
   expect((await run(['jobs', 'show', id])).out).toMatch(/^state +completed$/m)
 })
 
-test.each([
+for (const row of [
   { flags: ['--abort', 'at-stop'], says: 'aborts its jobs', state: 'pending' },
   { flags: [], says: 'lets its jobs finish', state: 'completed' },
-])('with $flags, work says that it $says at a signal, and does so', async (row) => {
-  const kind = `deploy-${row.state}`
-  await using folder = await moduleFolder({
-    'handlers.mjs': `
+]) {
+  test(
+    `with ${JSON.stringify(row.flags)}, work says that it ${row.says} at a signal, and does so`,
+    slowUnless(row.flags.length === 0),
+    async () => {
+      const kind = `deploy-${row.state}`
+      await using folder = await moduleFolder({
+        'handlers.mjs': `
       import { once } from 'node:events'
       import { defineHandlers, defineJob } from 'millrace'
       export const handlers = defineHandlers().handle(defineJob('${kind}'), async (_input, run) => {
@@ -100,16 +105,18 @@ test.each([
         run.signal.throwIfAborted()
       })
     `,
-  })
-  const [id = ''] = (await run(['enqueue', kind])).out.split(' ')
-  const path = folder.path('handlers.mjs')
-  const worker = startMillrace(['work', path, ...row.flags, '-d', database.url])
-  let err = ''
-  worker.stderr.on('data', (chunk: Buffer) => (err += chunk.toString()))
-  expect(await new Promise((resolve) => worker.on('close', resolve))).toBe(0)
-  expect(err).toContain(`Ctrl-C ${row.says}`)
-  expect(JSON.parse((await run(['jobs', 'show', id, '--json'])).out).state).toBe(row.state)
-})
+      })
+      const [id = ''] = (await run(['enqueue', kind])).out.split(' ')
+      const path = folder.path('handlers.mjs')
+      const worker = startMillrace(['work', path, ...row.flags, '-d', database.url])
+      let err = ''
+      worker.stderr.on('data', (chunk: Buffer) => (err += chunk.toString()))
+      expect(await new Promise((resolve) => worker.on('close', resolve))).toBe(0)
+      expect(err).toContain(`Ctrl-C ${row.says}`)
+      expect(JSON.parse((await run(['jobs', 'show', id, '--json'])).out).state).toBe(row.state)
+    },
+  )
+}
 
 test('a module may export a function that receives the client', { tags: ['slow'] }, async () => {
   await using folder = await moduleFolder({

@@ -3,7 +3,9 @@ import type { Mill } from 'millrace'
 import { metrics } from 'millrace/metrics'
 import { testMill } from 'millrace/testing'
 import { expect, test } from 'vitest'
+import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { boardOf } from './board.ts'
 
 const options = { message: typed<string>(), key: (key: string) => key }
@@ -20,28 +22,40 @@ const read = async (mill: Mill, query = ''): Promise<unknown> =>
 const gauges = async (mill: Mill): Promise<string[]> =>
   (await metrics(mill).text()).split('\n').filter((line) => line.startsWith(GAUGE))
 
-test('a failing key is listed with its redacted error, and a halted one only counts in the gauge', async () => {
-  await using mill = await testMill({ now: new Date(NOON) })
-  await mill.send(hooks, 'gone')
-  mill.advance('1m')
-  const { id } = await mill.send(hooks, 'acme')
-  await mill.send(hooks, 'acme')
-  const handlers = defineHandlers().deliver(hooks, (key) => {
-    throw key === 'gone' ? new GiveUp('410') : new Error('500 from https://ada:hunter2@shop.test')
-  })
-  await mill.drain(handlers, { for: '29m' })
-  const row = {
-    id,
-    since: new Date(NOON + 60_000).toISOString(),
-    waiting: { value: 2, exact: true },
-    error: { name: 'Error' },
-  }
-  expect(await read(mill)).toMatchObject({ lagging: [{ ...row, key: 'acme' }], isPartial: false })
-  const viewed = await boardOf(mill, { access: () => 'view' }).get('api/outboxes')
-  expect(viewed.json).toMatchObject({ lagging: [{ ...row, key: null }] })
-  expect(viewed.text).not.toMatch(/acme|hunter2/)
-  expect(await gauges(mill)).toEqual([`${GAUGE}{outbox="hooks"} 1800`])
-})
+for (const where of ['a server', 'PGlite']) {
+  test(
+    `on ${where}, a failing key is listed with its redacted error, and a halted one only counts in the gauge`,
+    slowUnless(where === 'a server'),
+    async () => {
+      const database = where === 'a server' ? await poolOfFile() : undefined
+      await using mill = await testMill({ database, now: new Date(NOON) })
+      await mill.send(hooks, 'gone')
+      mill.advance('1m')
+      const { id } = await mill.send(hooks, 'acme')
+      await mill.send(hooks, 'acme')
+      const handlers = defineHandlers().deliver(hooks, (key) => {
+        throw key === 'gone'
+          ? new GiveUp('410')
+          : new Error('500 from https://ada:hunter2@shop.test')
+      })
+      await mill.drain(handlers, { for: '29m' })
+      const row = {
+        id,
+        since: new Date(NOON + 60_000).toISOString(),
+        waiting: { value: 2, exact: true },
+        error: { name: 'Error' },
+      }
+      expect(await read(mill)).toMatchObject({
+        lagging: [{ ...row, key: 'acme' }],
+        isPartial: false,
+      })
+      const viewed = await boardOf(mill, { access: () => 'view' }).get('api/outboxes')
+      expect(viewed.json).toMatchObject({ lagging: [{ ...row, key: null }] })
+      expect(viewed.text).not.toMatch(/acme|hunter2/)
+      expect(await gauges(mill)).toEqual([`${GAUGE}{outbox="hooks"} 1800`])
+    },
+  )
+}
 
 test('without a worker the oldest key is first, and cancelled or delayed messages are not behind', async () => {
   await using t = await manualSetup()

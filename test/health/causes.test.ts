@@ -154,26 +154,34 @@ test.for([
   expect(JSON.stringify(findings)).not.toContain('secret')
 })
 
-test('a lock that blocks few connections is not blamed for many slow runs', async () => {
-  await using t = await openScene(6)
-  await fillSlots(t, 40)
-  await recordRuns(t, '20 minutes', 500, 200)
-  await using _lock = await lockRow(t, 1)
+test(
+  'a lock that blocks few connections is not blamed for many slow runs',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await openScene(6)
+    await fillSlots(t, 40)
+    await recordRuns(t, '20 minutes', 500, 200)
+    await using _lock = await lockRow(t, 1)
 
-  expect((await attentionWithOldLocks(t))[0]?.cause?.message).toMatch(/took 200 ms before\.$/)
-})
+    expect((await attentionWithOldLocks(t))[0]?.cause?.message).toMatch(/took 200 ms before\.$/)
+  },
+)
 
-test('a session whose waiters are older than the runs is not blamed, as in a leader election', async () => {
-  await using t = await openScene(6)
-  await fillSlots(t, 40)
-  await recordRuns(t, '20 minutes', 500, 200)
-  await using _lock = await lockRow(t, 4)
+test(
+  'a session whose waiters are older than the runs is not blamed, as in a leader election',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await openScene(6)
+    await fillSlots(t, 40)
+    await recordRuns(t, '20 minutes', 500, 200)
+    await using _lock = await lockRow(t, 4)
 
-  const [finding] = await attentionWithOldLocks(t, t.url, undefined, 60_000)
+    const [finding] = await attentionWithOldLocks(t, t.url, undefined, 60_000)
 
-  expect(finding?.cause?.message).toMatch(/took 200 ms before\.$/)
-  expect(finding?.cure).not.toContain('pg_terminate_backend')
-})
+    expect(finding?.cause?.message).toMatch(/took 200 ms before\.$/)
+    expect(finding?.cure).not.toContain('pg_terminate_backend')
+  },
+)
 
 test('no session is named to a role that may not see it, or to a member of a fleet', async () => {
   await using t = await openScene(6)

@@ -94,22 +94,26 @@ test('doctor reports the active schedules of a kind after a day without its work
   ])
 })
 
-test("doctor's cure moves the schedules of a kind that has a new queue", async () => {
-  await using t = await openScene()
-  const { mill } = t
-  const findings = async () =>
-    (await mill.health.diagnose()).findings.filter(({ code }) => code === 'kind-unknown')
-  const moved = defineJob(task.name, { queue: 'new' })
-  await mill.schedule('a', { every: '30d', kind: task })
-  await reportWorker(t.sql)
-  await t.sql.query(`update workers set queues = '{"new": null}'`)
-  expect(await findings()).toMatchObject([
-    { cure: expect.stringContaining('applyOptions(kind, {}, { schedules: true })') },
-  ])
+test(
+  "doctor's cure moves the schedules of a kind that has a new queue",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await openScene()
+    const { mill } = t
+    const findings = async () =>
+      (await mill.health.diagnose()).findings.filter(({ code }) => code === 'kind-unknown')
+    const moved = defineJob(task.name, { queue: 'new' })
+    await mill.schedule('a', { every: '30d', kind: task })
+    await reportWorker(t.sql)
+    await t.sql.query(`update workers set queues = '{"new": null}'`)
+    expect(await findings()).toMatchObject([
+      { cure: expect.stringContaining('applyOptions(kind, {}, { schedules: true })') },
+    ])
 
-  await mill.jobs.applyOptions(moved, {}, { schedules: true })
-  expect(await findings()).toEqual([])
-})
+    await mill.jobs.applyOptions(moved, {}, { schedules: true })
+    expect(await findings()).toEqual([])
+  },
+)
 
 test.each([
   ['53100', 'The disk of the database is full'],

@@ -33,36 +33,40 @@ async function startCommit(server: TestServer, name: string): Promise<{ done: Pr
   return { done }
 }
 
-test('doctor names a lost synchronous standby, blames nothing else, and its cure works', async () => {
-  await using server = await startServer()
-  await (await open(server.url(), { migrate: 'auto', logger: false })).close()
-  await runSql(server.url(), 'create table orders (); create role app login')
-  await runSql(server.url(), `alter system set synchronous_standby_names = 'gone'`)
-  await server.restart()
-  const restricted = server.url().replace('postgres@', 'app@')
-  for (const url of [server.url(), restricted])
-    expect(aboutStandby(await doctor(url, 0))).toMatchObject([
-      { level: 'warning', subject: 'standby gone' },
-    ])
+test(
+  'doctor names a lost synchronous standby, blames nothing else, and its cure works',
+  { tags: ['slow'] },
+  async () => {
+    await using server = await startServer()
+    await (await open(server.url(), { migrate: 'auto', logger: false })).close()
+    await runSql(server.url(), 'create table orders (); create role app login')
+    await runSql(server.url(), `alter system set synchronous_standby_names = 'gone'`)
+    await server.restart()
+    const restricted = server.url().replace('postgres@', 'app@')
+    for (const url of [server.url(), restricted])
+      expect(aboutStandby(await doctor(url, 0))).toMatchObject([
+        { level: 'warning', subject: 'standby gone' },
+      ])
 
-  const first = await startCommit(server, 'shop')
-  await untilRows(server, WAITING, 1)
-  const second = await startCommit(server, 'millrace enqueue')
-  await untilRows(server, 'select from pg_locks where not granted', 1)
-  const [seen, hidden] = [await doctor(server.url(), 250), await doctor(restricted, 250)]
-  for (const diagnosis of [seen, hidden]) {
-    expect(aboutStandby(diagnosis)).toMatchObject([
-      { level: 'error', subject: 'standby gone', message: expect.stringContaining('0 of 1') },
-    ])
-    expect(JSON.stringify(diagnosis)).not.toMatch(/listenUrl|pg_terminate_backend|deferNotify/)
-  }
-  expect(hidden.skipped.join()).toContain('grant pg_read_all_stats')
+    const first = await startCommit(server, 'shop')
+    await untilRows(server, WAITING, 1)
+    const second = await startCommit(server, 'millrace enqueue')
+    await untilRows(server, 'select from pg_locks where not granted', 1)
+    const [seen, hidden] = [await doctor(server.url(), 250), await doctor(restricted, 250)]
+    for (const diagnosis of [seen, hidden]) {
+      expect(aboutStandby(diagnosis)).toMatchObject([
+        { level: 'error', subject: 'standby gone', message: expect.stringContaining('0 of 1') },
+      ])
+      expect(JSON.stringify(diagnosis)).not.toMatch(/listenUrl|pg_terminate_backend|deferNotify/)
+    }
+    expect(hidden.skipped.join()).toContain('grant pg_read_all_stats')
 
-  const cure = aboutStandby(seen)[0]?.cure.split('run: ')[1] ?? ''
-  for (const command of cure.split('; ')) await runSql(server.url(), command)
-  await Promise.all([first.done, second.done])
-  expect(aboutStandby(await doctor(server.url(), 0))).toEqual([])
-})
+    const cure = aboutStandby(seen)[0]?.cure.split('run: ')[1] ?? ''
+    for (const command of cure.split('; ')) await runSql(server.url(), command)
+    await Promise.all([first.done, second.done])
+    expect(aboutStandby(await doctor(server.url(), 0))).toEqual([])
+  },
+)
 
 test(
   'doctor passes a standby that confirms, and names one that is connected but silent',

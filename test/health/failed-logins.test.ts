@@ -102,7 +102,7 @@ test('a server that is down is not blamed on the credentials', { tags: ['slow'] 
   await db.repair()
 })
 
-test('a client without a worker is not told about jobs', async () => {
+test('a client without a worker is not told about jobs', { tags: ['slow'] }, async () => {
   await using db = await failingDatabase()
   await db.mill.enqueue(credit)
   await db.fail('wrong password')

@@ -4,6 +4,7 @@ import { testMill } from 'millrace/testing'
 import type { TestMill } from 'millrace/testing'
 import { expect, test } from 'vitest'
 import { poolOfFile } from '../support/file-database.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { parseWantedSlots, wantedSlots } from '../support/wanted-slots.ts'
 import {
@@ -83,7 +84,7 @@ test('keys that are halted, retrying, delayed or paused want none', async () => 
   await assertLatent(mill, {})
 })
 
-test('a key wants a slot after its first messages were cancelled', async () => {
+test('a key wants a slot after its first messages were cancelled', slow, async () => {
   await using mill = await newMill()
   const ids: string[] = []
   while (ids.length < 13) ids.push((await mill.send(keyed, task('fail'))).id)
@@ -92,19 +93,27 @@ test('a key wants a slot after its first messages were cancelled', async () => {
   await assertLatent(mill, { keyed: 1 })
 })
 
-test.each<readonly [QueueLimits, number]>([
+const SHARED_SLOTS: readonly (readonly [QueueLimits, number])[] = [
   [{ concurrency: 3 }, 3],
   [{ perGroup: { concurrency: 2 } }, 4],
   [{ rate: { limit: 1, per: '1h' } }, 1],
-])('with %j, free keys and a due job share %d slots and one error', async (limits, slots) => {
-  await using mill = await newMill()
-  await mill.queues.limit('keyed', limits)
-  await mill.enqueue(plain, task(), { queue: 'keyed', group: 'g0' })
-  for (let n = 0; n < 6; n += 1)
-    await mill.send(keyed, task('complete', `k${n}`), { group: `g${n % 2}` })
-  expect(await wantedSlots(mill)).toEqual({ keyed: slots })
-  expect(await noWorker(mill)).toMatchObject([{ level: 'error' }])
-})
+]
+
+for (const [limits, slots] of SHARED_SLOTS) {
+  test(
+    `with ${JSON.stringify(limits)}, free keys and a due job share ${slots} slots and one error`,
+    slowUnless('concurrency' in limits),
+    async () => {
+      await using mill = await newMill()
+      await mill.queues.limit('keyed', limits)
+      await mill.enqueue(plain, task(), { queue: 'keyed', group: 'g0' })
+      for (let n = 0; n < 6; n += 1)
+        await mill.send(keyed, task('complete', `k${n}`), { group: `g${n % 2}` })
+      expect(await wantedSlots(mill)).toEqual({ keyed: slots })
+      expect(await noWorker(mill)).toMatchObject([{ level: 'error' }])
+    },
+  )
+}
 
 test('signals from a transaction want one slot, and only if they wake the workflow', async () => {
   await using mill = await newMill()
@@ -126,7 +135,7 @@ test('an expired job wants a slot only for its hook', async () => {
   await assertLatent(mill, { hook: 1 })
 })
 
-test('the parent of an expired child wants a slot', async () => {
+test('the parent of an expired child wants a slot', slow, async () => {
   await using mill = await newMill()
   await mill.enqueue(parent, task('pause'))
   await mill.drain(handlers)
@@ -136,7 +145,7 @@ test('the parent of an expired child wants a slot', async () => {
   await assertLatent(mill, { parent: 1 })
 })
 
-test('a group wants a slot when the job that holds it has expired', async () => {
+test('a group wants a slot when the job that holds it has expired', slow, async () => {
   await using mill = await newMill()
   await mill.enqueue(serial, task('fail'), { expires: '1m' })
   await mill.drain(handlers)
@@ -146,7 +155,7 @@ test('a group wants a slot when the job that holds it has expired', async () => 
   expect(await wantedSlots(mill)).toEqual({ serial: 1 })
 })
 
-test('a rerun wants a slot once its predecessor is cancelled', async () => {
+test('a rerun wants a slot once its predecessor is cancelled', slow, async () => {
   await using mill = await newMill()
   const { id } = await mill.enqueue(rerun, task('sleep'))
   await mill.drain(handlers)
@@ -156,13 +165,17 @@ test('a rerun wants a slot once its predecessor is cancelled', async () => {
   await assertLatent(mill, { rerun: 1 })
 })
 
-test('an unconfirmed suspension wants a slot without a finding, and not forever', async () => {
-  await using mill = await newMill()
-  const work = () => mill.worker().use(handlers).run({ until: 'idle' })
-  await mill.enqueue(plain, task('sleep'))
-  await work()
-  expect(await wantedSlots(mill)).toEqual({ plain: 1 })
-  expect(await noWorker(mill)).toEqual([])
-  for (let starts = 0; starts < 3; starts += 1) await work()
-  expect(await wantedSlots(mill)).toEqual({})
-})
+test(
+  'an unconfirmed suspension wants a slot without a finding, and not forever',
+  slow,
+  async () => {
+    await using mill = await newMill()
+    const work = () => mill.worker().use(handlers).run({ until: 'idle' })
+    await mill.enqueue(plain, task('sleep'))
+    await work()
+    expect(await wantedSlots(mill)).toEqual({ plain: 1 })
+    expect(await noWorker(mill)).toEqual([])
+    for (let starts = 0; starts < 3; starts += 1) await work()
+    expect(await wantedSlots(mill)).toEqual({})
+  },
+)

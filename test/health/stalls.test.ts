@@ -110,18 +110,22 @@ async function assertReported(t: OpenScene, text: string): Promise<void> {
 }
 
 describe.each(Object.entries(BLOCKERS))('%s', (name, { start, text }: Blocker) => {
-  test('behind a failing job is reported after an hour, or after a longer target', async () => {
-    await using t = await openWithWorker()
-    const handlers = await start(t.mill, fail)
-    await t.mill.drain(handlers, { for: '50m' })
-    expect(await t.mill.health.attention()).toEqual([])
-    await t.mill.drain(handlers, { for: '1h' })
-    await assertReported(t, text)
-    expect(await t.mill.health.attention({ targets: { default: '6h' } })).toEqual([])
+  test(
+    'behind a failing job is reported after an hour, or after a longer target',
+    slowUnless(name !== 'a queue'),
+    async () => {
+      await using t = await openWithWorker()
+      const handlers = await start(t.mill, fail)
+      await t.mill.drain(handlers, { for: '50m' })
+      expect(await t.mill.health.attention()).toEqual([])
+      await t.mill.drain(handlers, { for: '1h' })
+      await assertReported(t, text)
+      expect(await t.mill.health.attention({ targets: { default: '6h' } })).toEqual([])
 
-    await t.mill.queues.pause('default')
-    expect(await t.mill.health.attention()).toEqual([])
-  })
+      await t.mill.queues.pause('default')
+      expect(await t.mill.health.attention()).toEqual([])
+    },
+  )
 
   test(
     'behind a pausing job is reported only with a target',

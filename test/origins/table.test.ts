@@ -96,7 +96,6 @@ test('the exceptions name only tested origins and options', () => {
 
 const QUICK_ORIGINS = new Set([
   '`enqueue`',
-  '`enqueueMany`',
   'Hook',
   '`mill.schedule`',
   'SQL `add_job`',

@@ -135,8 +135,9 @@ const CASES = [
 
 async function assertSameResults(
   resultOf: (each: Case, isChanged: boolean) => Promise<unknown>,
+  cases = CASES,
 ): Promise<void> {
-  for (const [index, { schema, ...rest }] of CASES.entries()) {
+  for (const [index, { schema, ...rest }] of cases.entries()) {
     const each = { ...rest, definitions: defineAll(schema()) }
     expect(await resultOf(each, true), `case ${index}`).toEqual(await resultOf(each, false))
   }
@@ -210,9 +211,16 @@ const RUN_WRITES: Record<string, (call: RunCall) => unknown> = {
   },
 }
 
-test.each(Object.entries(RUN_WRITES))(
-  'run.%s stores its arguments as they were',
-  async (name, write) => {
+// Each case costs two drains, so `npm test` has two that wait: with and without a schema, for an array and a Set.
+const QUICK_CASES = CASES.filter(({ schema, isIdle }) => isIdle && schema !== SCHEMAS.sync)
+const RUN_TESTS = Object.entries(RUN_WRITES).flatMap(([name, write]) => [
+  { name, write, cases: QUICK_CASES, when: 'while it waits' },
+  { name, write, cases: CASES, when: 'in every case' },
+])
+
+for (const { name, write, cases, when } of RUN_TESTS) {
+  const options = slowUnless(cases === QUICK_CASES)
+  test(`run.${name} stores its arguments as they were, ${when}`, options, async () => {
     await using mill = await testMill({ database: await poolOfFile(), logger: false })
     const pool = new Pool({ connectionString: await databaseOfFile(), max: 1 })
     onTestFinished(() => pool.end())
@@ -248,6 +256,6 @@ test.each(Object.entries(RUN_WRITES))(
       await mill.jobs.cancel(ids)
       await mill.jobs.remove(ids)
       return stored
-    })
-  },
-)
+    }, cases)
+  })
+}

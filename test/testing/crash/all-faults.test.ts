@@ -81,26 +81,30 @@ describe('a race between two reads', () => {
     expect(report).toMatchObject({ cases: 1, races: 1 })
   })
 
-  test('a read that is cached, or sent only now and then, is not nondeterministic', async () => {
-    const { pool } = server
-    let calls = 0
-    const scenario = reading(async (run) => {
-      const call = (calls += 1)
-      await pool.query('select 1; select from pg_catalog.pg_type limit 1')
-      if (call === 1) await pool.query('select from monitor')
-      if (call <= 2) await pool.query('select from alerts')
-      if (call % 2 === 0) await pool.query('select from generate_series(1, 1)')
-      await pool.query('select from votes')
-      await run.transaction(async (tx) => void (call === 1 && (await tx.query('table monitor'))))
-    })
-    const { points } = await crashTest(scenario, options())
-    expect(points.filter((text) => text.startsWith('before "'))).toEqual([
-      `before "select from alerts" (job 'job', run 1)`,
-      `before "select from votes" (job 'job', run 1)`,
-    ])
-  })
+  test(
+    'a read that is cached, or sent only now and then, is not nondeterministic',
+    SLOW,
+    async () => {
+      const { pool } = server
+      let calls = 0
+      const scenario = reading(async (run) => {
+        const call = (calls += 1)
+        await pool.query('select 1; select from pg_catalog.pg_type limit 1')
+        if (call === 1) await pool.query('select from monitor')
+        if (call <= 2) await pool.query('select from alerts')
+        if (call % 2 === 0) await pool.query('select from generate_series(1, 1)')
+        await pool.query('select from votes')
+        await run.transaction(async (tx) => void (call === 1 && (await tx.query('table monitor'))))
+      })
+      const { points } = await crashTest(scenario, options())
+      expect(points.filter((text) => text.startsWith('before "'))).toEqual([
+        `before "select from alerts" (job 'job', run 1)`,
+        `before "select from votes" (job 'job', run 1)`,
+      ])
+    },
+  )
 
-  test('a write that differs between repetitions is still nondeterministic', async () => {
+  test('a write that differs between repetitions is still nondeterministic', SLOW, async () => {
     let calls = 0
     const scenario = reading(async () => (calls += 1) > 1 || server.pool.query('delete from votes'))
     await expect(crashTest(scenario, options())).rejects.toMatchObject({
@@ -140,7 +144,7 @@ describe('a failed call of the client', () => {
     expect(errors).toMatchObject([{ sqlstate: '57014', retryable: true, outcomeUnknown: false }])
   })
 
-  test('fails a handler that does not await it, without an unhandled rejection', async () => {
+  test('fails a handler that does not await it, without an unhandled rejection', SLOW, async () => {
     const scenario = mailing(async (mill) => void enqueueMail(mill))
     await expect(crashTest(scenario, { ...options(), only })).rejects.toMatchObject({
       reason: 'assertion',
@@ -170,7 +174,7 @@ describe('a failed call of the client', () => {
     expect(await crashTest(mailing(handler), { ...options(), only })).toMatchObject({ cases: 1 })
   })
 
-  test('is tried for each kind, and sampled only in a loop over one kind', async () => {
+  test('is tried for each kind, and sampled only in a loop over one kind', SLOW, async () => {
     const kinds = ['a', 'b', 'c', 'd', 'e', 'e', 'e', 'e'].map((name) => defineJob(name))
     const failed: string[] = []
     await crashTest(
@@ -203,7 +207,7 @@ describe('a failed call of the client', () => {
   })
 })
 
-test('a listed fault has the points that it has by default', async () => {
+test('a listed fault has the points that it has by default', SLOW, async () => {
   const race = crashTest(outage(''), { ...options(), faults: ['race'] })
   await expect(race).rejects.toMatchObject({ caseId: 'race:job/votes/read/1' })
   const scenario = mailing((mill) => enqueueMail(mill).catch(() => undefined))
@@ -211,7 +215,7 @@ test('a listed fault has the points that it has by default', async () => {
   await expect(sqlError).rejects.toMatchObject({ caseId: 'sql-error:job/call/1' })
 })
 
-test('a scenario with one job is warned about only if the test asks for races', async () => {
+test('a scenario with one job is warned about only if the test asks for races', SLOW, async () => {
   const scenario = reading(() => server.pool.query('delete from votes'))
   const byDefault = await crashTest(scenario, options())
   expect([byDefault.races, server.warnings]).toEqual([0, []])
@@ -250,7 +254,7 @@ describe('the advice for a race around a call to a service', () => {
     )
   })
 
-  test('a shared key passes every fault', async () => {
+  test('a shared key passes every fault', SLOW, async () => {
     const scenario = publishing((send) => sendIfPlanned(send, 'post:1'))
     expect((await crashTest(scenario, options())).races).toBeGreaterThan(0)
   })

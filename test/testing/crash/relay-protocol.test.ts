@@ -15,6 +15,7 @@ import { freshDatabase } from '../../support/database.ts'
 import type { FreshDatabase } from '../../support/database.ts'
 import { between, oneOf, seededRandom } from '../../torture/random.ts'
 import type { Random } from '../../torture/random.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { installGate } from './fake-gate.ts'
 
 let server: FreshDatabase
@@ -107,7 +108,7 @@ async function record(url: string, seed: number): Promise<string[]> {
   return received
 }
 
-test.each([
+for (const [name, seed, gate] of [
   ['outside a case', 1, undefined],
   ['in a case', 2, {}],
   [
@@ -115,12 +116,15 @@ test.each([
     3,
     { observer: { before: () => setImmediate('send' as const), after: () => setImmediate() } },
   ],
-])(
-  '%s, a client gets the same messages as without the relay (seed %i)',
-  async (_name, seed, gate) => {
-    const expected = await record(server.url, seed)
-    if (gate !== undefined) installGate(database, gate)
-    expect(await record(database, seed)).toEqual(expected)
-    expect(expected).toContain(SERVER.NotificationResponse)
-  },
-)
+] as const) {
+  test(
+    `${name}, a client gets the same messages as without the relay (seed ${seed})`,
+    slowUnless(name === 'in a case'),
+    async () => {
+      const expected = await record(server.url, seed)
+      if (gate !== undefined) installGate(database, gate)
+      expect(await record(database, seed)).toEqual(expected)
+      expect(expected).toContain(SERVER.NotificationResponse)
+    },
+  )
+}

@@ -5,6 +5,7 @@ import { defineHandlers, defineStream, open, typed } from '../../../src/index.ts
 import { crashDatabase, crashPoint, crashTest, fakeEffect } from '../../../src/testing/index.ts'
 import type { CrashMill, CrashScenario, CrashTestOptions } from '../../../src/testing/index.ts'
 import { createRole } from '../../support/roles.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { job, mail, scenarioOf } from './scenario.ts'
 import { useCrashServer } from './server.ts'
 
@@ -36,7 +37,7 @@ async function fourJobs(mill: CrashMill): Promise<void> {
 }
 
 describe('sampling', () => {
-  test('by default, a bug in the third of four jobs is found', async () => {
+  test('by default, a bug in the third of four jobs is found', SLOW, async () => {
     await expect(check(fourJobs, { faults: ['error'] })).rejects.toMatchObject({
       caseId: 'error:mail/fake/6',
     })
@@ -75,37 +76,40 @@ describe('sampling', () => {
   })
 })
 
-test.each([false, true])(
-  'work after the handler is named, unless it is awaited: %s',
-  async (isAwaited) => {
-    const scenario = scenarioOf(
-      async (run, { mill, api }) => {
-        run.defer(() => server.pool.query('notify cleaned'))
-        const listener = delay(5).then(async () => {
-          await api('index')
-          await server.pool.query('notify changed')
-          await mill.enqueue(mail, 'receipt')
-          await mill.notify('changed', 'now')
-          await mill.publishMany(changes, [{ data: 1 }])
-        })
-        if (isAwaited) await listener
-      },
-      ['index', 'receipt'],
-    )
-    await check(scenario, ONE_CASE)
-    expect(server.warnings.map((text) => /still caused (.*?)\. A real/.exec(text)?.[1])).toEqual(
-      isAwaited
-        ? []
-        : [
-            "the effect 'api'",
-            'the commit of notify changed',
-            'a mill.enqueue()',
-            'a mill.notify()',
-            'a mill.publishMany()',
-          ],
-    )
-  },
-)
+for (const isAwaited of [false, true]) {
+  test(
+    `work after the handler is named, unless it is awaited: ${isAwaited}`,
+    slowUnless(!isAwaited),
+    async () => {
+      const scenario = scenarioOf(
+        async (run, { mill, api }) => {
+          run.defer(() => server.pool.query('notify cleaned'))
+          const listener = delay(5).then(async () => {
+            await api('index')
+            await server.pool.query('notify changed')
+            await mill.enqueue(mail, 'receipt')
+            await mill.notify('changed', 'now')
+            await mill.publishMany(changes, [{ data: 1 }])
+          })
+          if (isAwaited) await listener
+        },
+        ['index', 'receipt'],
+      )
+      await check(scenario, ONE_CASE)
+      expect(server.warnings.map((text) => /still caused (.*?)\. A real/.exec(text)?.[1])).toEqual(
+        isAwaited
+          ? []
+          : [
+              "the effect 'api'",
+              'the commit of notify changed',
+              'a mill.enqueue()',
+              'a mill.notify()',
+              'a mill.publishMany()',
+            ],
+      )
+    },
+  )
+}
 
 test('a nondeterministic test names the first point that differs', async () => {
   let isCached = false
