@@ -61,27 +61,23 @@ test('the subscription changes its key after a decline, and keeps it through any
   expect(output.lines).toEqual(['ada, month 0: paid'])
 })
 
-test(
-  'the subscription bills twelve months at one local time, despite a repeated signup',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill({
-      database: await poolOfFile(),
-      now: new Date('2027-01-17T08:00Z'),
-    })
-    const times: string[] = []
-    function charge(): string {
-      times.push(mill.now.toISOString().slice(5, 16))
-      return 'paid'
-    }
-    const at = ['docs/guide/workflow-recipes.md', '.handle(subscription'] as const
-    const code = loadCode(at, { charge, console: fakeConsole() })
-    const input = { subscriptionId: 'ada', since: '2027-01-31T08:00Z', month: 0 }
-    for (const duration of ['20d', '400d'] as const) {
-      await mill.enqueue(code.get('subscription'), input)
-      await mill.drain(code.handlers(), { for: duration })
-    }
-    expect(times).toHaveLength(12)
-    expect(times.slice(0, 3)).toEqual(['01-31T08:00', '02-28T08:00', '03-31T07:00'])
-  },
-)
+test('the subscription bills twelve months at one local time, despite a repeated signup', async () => {
+  await using mill = await testMill({
+    database: await poolOfFile(),
+    now: new Date('2027-01-17T08:00Z'),
+  })
+  const times: string[] = []
+  function charge(): string {
+    times.push(mill.now.toISOString().slice(5, 16))
+    return 'paid'
+  }
+  const at = ['docs/guide/workflow-recipes.md', '.handle(subscription'] as const
+  const code = loadCode(at, { charge, console: fakeConsole() })
+  const input = { subscriptionId: 'ada', since: '2027-01-31T08:00Z', month: 0 }
+  for (const duration of ['20d', '400d'] as const) {
+    await mill.enqueue(code.get('subscription'), input)
+    await mill.drain(code.handlers(), { for: duration })
+  }
+  expect(times).toHaveLength(12)
+  expect(times.slice(0, 3)).toEqual(['01-31T08:00', '02-28T08:00', '03-31T07:00'])
+})

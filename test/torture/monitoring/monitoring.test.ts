@@ -2,6 +2,7 @@ import { testMill } from 'millrace/testing'
 import { test } from 'vitest'
 import { poolOfFile } from '../../support/file-database.ts'
 import { NOON } from '../../support/mill.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { checkAutoscaling } from './autoscaling.ts'
 import { checkFailingBlocker, checkSleepingBlocker } from './stalls.ts'
 
@@ -24,7 +25,7 @@ const CHECKS = [
 
 for (const { title, check, seeds } of DURATION_MS > 0 ? [] : CHECKS) {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed += 1)
-    test(`${title} (seed ${seed})`, { tags: ['slow'] }, () => assertTrial(check, seed))
+    test(`${title} (seed ${seed})`, slowUnless(seed === FIRST_SEED), () => assertTrial(check, seed))
 }
 
 for (const durationMs of DURATION_MS > 0 ? [DURATION_MS] : []) {

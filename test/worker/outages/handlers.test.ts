@@ -1,5 +1,6 @@
 import { beforeAll, expect, test } from 'vitest'
 import type { DatabaseState } from '../../support/failing-database.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { casesOf, keysOf, rotate } from './programs.ts'
 import { summaryOf, violationsOf } from './properties.ts'
 import { LENGTHS, runTrial, WORKERS } from './trial.ts'
@@ -42,7 +43,7 @@ for (const { outage, cases } of TRIALS) {
   const { state, exceeds, workers } = outage
   test(
     `${state} for longer than ${exceeds}, ${workers}: each job ends as without the outage`,
-    { tags: ['slow'] },
+    slowUnless(state === 'read-only' && exceeds === 'lease'),
     async () => {
       const trial = await runTrial(cases, outage)
       expect(violationsOf(trial, outage, control.results)).toEqual([])
