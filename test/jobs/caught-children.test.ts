@@ -68,7 +68,7 @@ describe.each([
   { level: 'grandchild', called: pack },
 ])('a retry by filter of a $level', ({ called }) => {
   for (const [name, reaction] of Object.entries(REACTIONS)) {
-    const options = slowUnless(called === pack && name.startsWith('refunds'))
+    const options = slowUnless(called === pack && name === 'refunds and completes')
     test(
       `skips it if the workflow catches the failure and ${name}, also after its deletion`,
       options,

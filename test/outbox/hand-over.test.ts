@@ -6,6 +6,7 @@ import type { ManualReplicas } from '../limits/replicas.ts'
 import { watchJobEvents } from '../support/job-events.ts'
 import { assertEachJobInOneTable, assertRunsRecordedOnce } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 
 const HAND_OVER = 'complete_and_hand_over_keys'
@@ -117,29 +118,32 @@ test('a key keeps its slot while the jobs that end with it fail or have results'
   }
 })
 
-test.each(['listen', 'poll'] as const)(
-  'a due job of a higher priority starts first, and the key keeps its position, with wake: %s',
-  async (wake) => {
-    await using t = await manualReplicas()
-    await sendAll(t, named('a', 4))
-    const mill = await t.join({ wake })
-    const producer = await t.join({ wake: 'poll' })
-    const urgent = (name: string): unknown =>
-      name === 'a1' && producer.enqueue(job, 'urgent', { priority: 1 })
-    using busy = await busyWorker(t, urgent, { mill })
-    busy.runs.end('a0')
-    await until(() => busy.runs.running.includes('urgent'))
-    await t.idle()
-    const { rows } = await t.sql.query(
-      `select max(due_at) - min(due_at) < '1 s' as is_close from ready where due_at < 'infinity'`,
-    )
-    expect(rows).toEqual([{ is_close: true }])
-    busy.runs.end('urgent')
-    await until(() => busy.order.length >= 5)
-    expect(busy.order).toEqual(['a1', 'urgent', 'a2', 'a3', 'job1'])
-    await assertEachJobInOneTable(t.sql, t.schema)
-  },
-)
+for (const wake of ['listen', 'poll'] as const) {
+  test(
+    `a due job of a higher priority starts first, and the key keeps its position, with wake: ${wake}`,
+    slowUnless(wake === 'listen'),
+    async () => {
+      await using t = await manualReplicas()
+      await sendAll(t, named('a', 4))
+      const mill = await t.join({ wake })
+      const producer = await t.join({ wake: 'poll' })
+      const urgent = (name: string): unknown =>
+        name === 'a1' && producer.enqueue(job, 'urgent', { priority: 1 })
+      using busy = await busyWorker(t, urgent, { mill })
+      busy.runs.end('a0')
+      await until(() => busy.runs.running.includes('urgent'))
+      await t.idle()
+      const { rows } = await t.sql.query(
+        `select max(due_at) - min(due_at) < '1 s' as is_close from ready where due_at < 'infinity'`,
+      )
+      expect(rows).toEqual([{ is_close: true }])
+      busy.runs.end('urgent')
+      await until(() => busy.order.length >= 5)
+      expect(busy.order).toEqual(['a1', 'urgent', 'a2', 'a3', 'job1'])
+      await assertEachJobInOneTable(t.sql, t.schema)
+    },
+  )
+}
 
 test('a prefetched job of a higher priority starts first, and other prefetched jobs do not', async () => {
   await using t = await manualReplicas()
@@ -209,77 +213,93 @@ test.each(Object.keys(STOPS))('no message starts after %s', async (name) => {
   expect(await countOf(t.sql, `leases where kind = 'hooks'`)).toBe(0)
 })
 
-test.each(Object.keys(STOPS))('a message that is leased during %s goes back', async (name) => {
-  await using t = await manualReplicas()
-  await sendAll(t, named('a', 3))
-  using busy = await busyWorker(t, () => undefined)
-  const blocker = await t.session()
-  await blocker.query('begin; lock outbox_heads')
-  busy.runs.end('a0')
-  await until(() => t.statements.count(HAND_OVER) === 1)
-  await STOPS[name]?.(t, busy.worker)
-  await blocker.query('commit')
-  await t.completed(1)
-  await t.idle()
-  expect(await countOf(t.sql, `leases where kind = 'hooks'`)).toBe(0)
-  expect(busy.order).toEqual([])
-  expect(await countOf(t.sql, `ready where kind = 'hooks' and run = 0`)).toBe(2)
-})
+for (const name of Object.keys(STOPS)) {
+  test(
+    `a message that is leased during ${name} goes back`,
+    slowUnless(name === 'a pause of its queue'),
+    async () => {
+      await using t = await manualReplicas()
+      await sendAll(t, named('a', 3))
+      using busy = await busyWorker(t, () => undefined)
+      const blocker = await t.session()
+      await blocker.query('begin; lock outbox_heads')
+      busy.runs.end('a0')
+      await until(() => t.statements.count(HAND_OVER) === 1)
+      await STOPS[name]?.(t, busy.worker)
+      await blocker.query('commit')
+      await t.completed(1)
+      await t.idle()
+      expect(await countOf(t.sql, `leases where kind = 'hooks'`)).toBe(0)
+      expect(busy.order).toEqual([])
+      expect(await countOf(t.sql, `ready where kind = 'hooks' and run = 0`)).toBe(2)
+    },
+  )
+}
 
-test.each([
+for (const [owner, options, cap] of [
   ['the worker', { concurrency: 4 }, {}],
   ['their handler', { concurrency: 20 }, { concurrency: 4 }],
-])('busy keys keep at most half of the slots of %s, and take turns', async (_, options, cap) => {
-  await using t = await manualReplicas()
-  const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
-  await sendAll(
-    t,
-    range(20).flatMap((n) => keys.map((each) => `${each}${n}`)),
+] as const) {
+  test(
+    `busy keys keep at most half of the slots of ${owner}, and take turns`,
+    slowUnless(owner === 'the worker'),
+    async () => {
+      await using t = await manualReplicas()
+      const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
+      await sendAll(
+        t,
+        range(20).flatMap((n) => keys.map((each) => `${each}${n}`)),
+      )
+      using runs = heldRuns()
+      await t.mill
+        .worker({ ...options, ahead: 0 })
+        .deliver(hooks, (name) => runs.hold(name), cap)
+        .start()
+      const chained = new Set<string>()
+      for (const _round of range(16)) {
+        await until(() => runs.running.length === 4)
+        await t.idle()
+        const before = runs.running
+        t.clock.advance(300)
+        for (const name of before) runs.end(name)
+        await until(() => runs.running.length === 4)
+        const kept = runs.running.map(key).filter((each) => before.map(key).includes(each))
+        expect(kept.length).toBeLessThanOrEqual(2)
+        for (const each of kept) chained.add(each)
+      }
+      expect(new Set(runs.started.map(key)).size).toBe(keys.length)
+      expect(chained.size).toBeGreaterThan(3)
+    },
   )
-  using runs = heldRuns()
-  await t.mill
-    .worker({ ...options, ahead: 0 })
-    .deliver(hooks, (name) => runs.hold(name), cap)
-    .start()
-  const chained = new Set<string>()
-  for (const _round of range(16)) {
-    await until(() => runs.running.length === 4)
-    await t.idle()
-    const before = runs.running
-    t.clock.advance(300)
-    for (const name of before) runs.end(name)
-    await until(() => runs.running.length === 4)
-    const kept = runs.running.map(key).filter((each) => before.map(key).includes(each))
-    expect(kept.length).toBeLessThanOrEqual(2)
-    for (const each of kept) chained.add(each)
-  }
-  expect(new Set(runs.started.map(key)).size).toBe(keys.length)
-  expect(chained.size).toBeGreaterThan(3)
-})
+}
 
-test('keys take no more slots because an urgent job of another worker stays due', async () => {
-  await using t = await manualReplicas()
-  await t.mill.enqueue(defineJob('foreign'), undefined, { priority: 1 })
-  await sendAll(
-    t,
-    range(12).flatMap((n) => ['a', 'b', 'c', 'd'].map((each) => `${each}${n}`)),
-  )
-  using runs = heldRuns()
-  await t.mill
-    .worker({ concurrency: 2, ahead: 0 })
-    .deliver(hooks, (name) => runs.hold(name))
-    .handle(job, (name) => runs.hold(name))
-    .start()
-  await until(() => runs.running.length === 2)
-  await t.pass(10)
-  await t.mill.enqueue(job, 'job')
-  while (!runs.started.includes('job')) {
-    await t.pass(100)
-    runs.end()
+test(
+  'keys take no more slots because an urgent job of another worker stays due',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualReplicas()
+    await t.mill.enqueue(defineJob('foreign'), undefined, { priority: 1 })
+    await sendAll(
+      t,
+      range(12).flatMap((n) => ['a', 'b', 'c', 'd'].map((each) => `${each}${n}`)),
+    )
+    using runs = heldRuns()
+    await t.mill
+      .worker({ concurrency: 2, ahead: 0 })
+      .deliver(hooks, (name) => runs.hold(name))
+      .handle(job, (name) => runs.hold(name))
+      .start()
     await until(() => runs.running.length === 2)
-  }
-  expect(runs.started.indexOf('job')).toBeLessThan(14)
-})
+    await t.pass(10)
+    await t.mill.enqueue(job, 'job')
+    while (!runs.started.includes('job')) {
+      await t.pass(100)
+      runs.end()
+      await until(() => runs.running.length === 2)
+    }
+    expect(runs.started.indexOf('job')).toBeLessThan(14)
+  },
+)
 
 test('a key gives up its slot if long runs have all others for five seconds', async () => {
   await using t = await manualReplicas()
@@ -290,27 +310,31 @@ test('a key gives up its slot if long runs have all others for five seconds', as
   expect(busy.order).toEqual(['a1', 'a2', 'a3', 'a4', 'a5', 'job1'])
 })
 
-test('prefetched jobs that wait too long go back, although a key keeps passing them', async () => {
-  await using t = await manualReplicas()
-  await sendAll(t, named('a', 20))
-  using runs = heldRuns()
-  await t.mill
-    .worker({ concurrency: 2, ahead: 20 })
-    .deliver(hooks, (name) => runs.hold(name))
-    .handle(job, (name) => (name.startsWith('quick') ? undefined : runs.hold(name)))
-    .start()
-  await until(() => runs.running.includes('a0'))
-  await t.mill.enqueueMany(job, named('quick', 50))
-  await t.completed(50)
-  await t.mill.enqueueMany(job, named('slow', 20))
-  await until(async () => (await countOf(t.sql, 'leases')) > 20)
-  for (const _ of range(6)) {
-    await t.pass(200)
-    for (const name of runs.running) runs.end(name)
-  }
-  await t.idle()
-  expect(await countOf(t.sql, `ready where reason = 'release'`)).toBeGreaterThan(0)
-})
+test(
+  'prefetched jobs that wait too long go back, although a key keeps passing them',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualReplicas()
+    await sendAll(t, named('a', 20))
+    using runs = heldRuns()
+    await t.mill
+      .worker({ concurrency: 2, ahead: 20 })
+      .deliver(hooks, (name) => runs.hold(name))
+      .handle(job, (name) => (name.startsWith('quick') ? undefined : runs.hold(name)))
+      .start()
+    await until(() => runs.running.includes('a0'))
+    await t.mill.enqueueMany(job, named('quick', 50))
+    await t.completed(50)
+    await t.mill.enqueueMany(job, named('slow', 20))
+    await until(async () => (await countOf(t.sql, 'leases')) > 20)
+    for (const _ of range(6)) {
+      await t.pass(200)
+      for (const name of runs.running) runs.end(name)
+    }
+    await t.idle()
+    expect(await countOf(t.sql, `ready where reason = 'release'`)).toBeGreaterThan(0)
+  },
+)
 
 test('a successor that is delayed, cancelled or in another queue is not started for its predecessor', async () => {
   await using t = await manualReplicas()
@@ -332,24 +356,28 @@ test('a successor that is delayed, cancelled or in another queue is not started 
   expect(seen.slice(4)).toEqual(['a1', 'a2'])
 })
 
-test('after a lost response, each message is delivered once and in order', async () => {
-  await using t = await manualReplicas()
-  await using proxy = await proxyTo(t.url)
-  await sendAll(t, named('a', 6))
-  const seen: string[] = []
-  let lost: Promise<void> | undefined
-  const mill = await t.join({ url: proxy.url })
-  await mill
-    .worker()
-    .deliver(hooks, (name) => {
-      seen.push(name)
-      if (name === 'a2') lost = proxy.dropResponse(HAND_OVER)
-    })
-    .start()
-  await until(() => seen.length === 3)
-  await lost
-  await t.passUntil(async () => (await countOf(t.sql, 'finished where run = 1')) === 6, 100)
-  expect(seen).toEqual(named('a', 6))
-  await assertRunsRecordedOnce(t.sql, t.schema)
-  await mill.close()
-})
+test(
+  'after a lost response, each message is delivered once and in order',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualReplicas()
+    await using proxy = await proxyTo(t.url)
+    await sendAll(t, named('a', 6))
+    const seen: string[] = []
+    let lost: Promise<void> | undefined
+    const mill = await t.join({ url: proxy.url })
+    await mill
+      .worker()
+      .deliver(hooks, (name) => {
+        seen.push(name)
+        if (name === 'a2') lost = proxy.dropResponse(HAND_OVER)
+      })
+      .start()
+    await until(() => seen.length === 3)
+    await lost
+    await t.passUntil(async () => (await countOf(t.sql, 'finished where run = 1')) === 6, 100)
+    expect(seen).toEqual(named('a', 6))
+    await assertRunsRecordedOnce(t.sql, t.schema)
+    await mill.close()
+  },
+)

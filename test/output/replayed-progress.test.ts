@@ -54,7 +54,7 @@ const CASES: readonly (readonly [string, Handler, readonly number[]])[] = [
 ]
 
 for (const [title, handler, expected] of CASES) {
-  const options = slowUnless(title !== 'skipped steps')
+  const options = slowUnless(title === 'a replay' || title === 'a lower value')
   test(`readers get only new progress of a workflow with ${title}`, options, async () => {
     await using t = await setup()
     // A reader may miss a value that is replaced quickly.

@@ -3,6 +3,7 @@ import { defineHandlers, defineJob, InvalidOptionError } from '../../src/index.t
 import { testMill } from '../../src/testing/index.ts'
 import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 
 const HOUR = 3_600_000
 const kind = defineJob('sweep')
@@ -29,33 +30,39 @@ describe.each([
   ['an interval', { kind, every: '1h' }],
   ['a pattern', { kind, cron: '0 * * * *' }],
   ['a dedup key', { kind, every: '1h', dedup: { key: 'key', scope: 'live' } }],
-] as const)('a schedule with %s', (_title, hourly) => {
+] as const)('a schedule with %s', (title, hourly) => {
   describe.each([
     ['endAt', (last: number) => ({ endAt: at(last) })],
     ['maxJobs', (last: number) => ({ maxJobs: last })],
-  ])('and %s', (_option, until) => {
-    test('fires its last time, stays listed, and is not restarted by a registration', async () => {
-      await using t = await setup()
-      const register = () => t.mill.schedule('s', { ...hourly, ...until(3) })
-      expect(await register()).toMatchObject({ ...until(3), ended: false, jobCount: 0 })
-      expect(await t.mill.schedules.next('s')).toEqual([1, 2, 3].map(at))
-      await t.work('1.5h')
-      await register()
-      expect(await t.mill.schedules.next('s')).toEqual([2, 3].map(at))
-      expect(await t.work()).toEqual([1, 2, 3])
+  ])('and %s', (option, until) => {
+    const basic = slowUnless(title === 'an interval')
 
-      const ended = { ended: true, nextFireAt: null, jobCount: 3, lastFireAt: at(3) }
-      expect(await register()).toMatchObject(ended)
-      await t.mill.schedule('s', { ...hourly, ...until(3), startAt: t.mill.now, priority: 1 })
-      await t.mill.schedules.pause('s')
-      expect(await t.mill.schedules.next('s')).toEqual([])
-      await t.mill.schedules.resume('s')
-      expect(await t.work()).toEqual([1, 2, 3])
-      expect(await t.mill.schedules.overview(['s'])).toMatchObject([{ ...ended, next: [] }])
-      expect(await t.mill.health.attention()).toEqual([])
-    })
+    test(
+      'fires its last time, stays listed, and is not restarted by a registration',
+      slowUnless(title === 'an interval' || option === 'maxJobs'),
+      async () => {
+        await using t = await setup()
+        const register = () => t.mill.schedule('s', { ...hourly, ...until(3) })
+        expect(await register()).toMatchObject({ ...until(3), ended: false, jobCount: 0 })
+        expect(await t.mill.schedules.next('s')).toEqual([1, 2, 3].map(at))
+        await t.work('1.5h')
+        await register()
+        expect(await t.mill.schedules.next('s')).toEqual([2, 3].map(at))
+        expect(await t.work()).toEqual([1, 2, 3])
 
-    test('ends earlier or continues at its old times if the end moves', async () => {
+        const ended = { ended: true, nextFireAt: null, jobCount: 3, lastFireAt: at(3) }
+        expect(await register()).toMatchObject(ended)
+        await t.mill.schedule('s', { ...hourly, ...until(3), startAt: t.mill.now, priority: 1 })
+        await t.mill.schedules.pause('s')
+        expect(await t.mill.schedules.next('s')).toEqual([])
+        await t.mill.schedules.resume('s')
+        expect(await t.work()).toEqual([1, 2, 3])
+        expect(await t.mill.schedules.overview(['s'])).toMatchObject([{ ...ended, next: [] }])
+        expect(await t.mill.health.attention()).toEqual([])
+      },
+    )
+
+    test('ends earlier or continues at its old times if the end moves', basic, async () => {
       await using t = await setup()
       await t.mill.schedule('s', { ...hourly, ...until(9) })
       await t.work('2.5h')
@@ -65,7 +72,7 @@ describe.each([
       expect((await t.work()).slice(0, 4)).toEqual([1, 2, 5, 6])
     })
 
-    test('can be run manually, which neither counts nor restarts it', async () => {
+    test('can be run manually, which neither counts nor restarts it', basic, async () => {
       await using t = await setup()
       await t.mill.schedule('s', { ...hourly, ...until(2) })
       await t.work('0.5h')

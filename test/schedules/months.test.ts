@@ -22,51 +22,55 @@ async function nextTimes(mill: Mill, zone: string, count: number): Promise<reado
   return (await mill.schedules.next('s', count)).map((time) => local(time, zone))
 }
 
-test('three replicas bill twelve months from 31 January, through an outage and a new zone', async () => {
-  await using first = await manualSetup()
-  await using second = await manualSetup({ schema: first.schema })
-  await using third = await manualSetup({ schema: first.schema })
-  const replicas = [first, second, third]
-  const startAt = new Date('2026-01-31T09:00+01:00')
-  const billed: string[] = []
+test(
+  'three replicas bill twelve months from 31 January, through an outage and a new zone',
+  { tags: ['slow'] },
+  async () => {
+    await using first = await manualSetup()
+    await using second = await manualSetup({ schema: first.schema })
+    await using third = await manualSetup({ schema: first.schema })
+    const replicas = [first, second, third]
+    const startAt = new Date('2026-01-31T09:00+01:00')
+    const billed: string[] = []
 
-  async function boot(time: number, timezone: string): Promise<void> {
-    const workers = await Promise.all(
-      replicas.map(async ({ mill, clock }) => {
-        clock.leap(time - clock.now())
-        await mill.schedule('s', { kind, every: '1mo', startAt, timezone, maxJobs: 12 })
-        const worker = mill.worker().handle(kind, (_input, run) => {
-          billed.push(local(run.scheduledAt, timezone))
-        })
-        await worker.start()
-        return worker
-      }),
-    )
-    await until(async () => {
-      const isFired = ((await nextOf(first.mill, 's')) ?? Infinity) > time
-      const [schedule] = await first.mill.schedules.list()
-      return isFired && schedule?.jobCount === billed.length
-    })
-    await Promise.all(workers.map((worker) => worker.stop()))
-  }
-
-  await boot(startAt.getTime() - 14 * DAY, BERLIN)
-  for (let month = 1; month <= 14; month += 1) {
-    const lastDayAtNoon = Date.UTC(2026, month, 0, 12)
-    const zone = month <= 7 ? BERLIN : 'America/New_York'
-    await boot(lastDayAtNoon + (month === 4 ? 9 * DAY : 0), zone)
-    // In July, the zone changes between nine o'clock in Berlin and in New York.
-    if (month >= 7) {
-      await boot(lastDayAtNoon, 'America/New_York')
-      await boot(lastDayAtNoon + DAY, 'America/New_York')
+    async function boot(time: number, timezone: string): Promise<void> {
+      const workers = await Promise.all(
+        replicas.map(async ({ mill, clock }) => {
+          clock.leap(time - clock.now())
+          await mill.schedule('s', { kind, every: '1mo', startAt, timezone, maxJobs: 12 })
+          const worker = mill.worker().handle(kind, (_input, run) => {
+            billed.push(local(run.scheduledAt, timezone))
+          })
+          await worker.start()
+          return worker
+        }),
+      )
+      await until(async () => {
+        const isFired = ((await nextOf(first.mill, 's')) ?? Infinity) > time
+        const [schedule] = await first.mill.schedules.list()
+        return isFired && schedule?.jobCount === billed.length
+      })
+      await Promise.all(workers.map((worker) => worker.stop()))
     }
-  }
-  const days = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
-  expect(billed).toEqual(
-    days.map((day, index) => `2026-${String(index + 1).padStart(2, '0')}-${day} 09:00`),
-  )
-  expect(await first.mill.schedules.list()).toMatchObject([{ ended: true, jobCount: 12 }])
-})
+
+    await boot(startAt.getTime() - 14 * DAY, BERLIN)
+    for (let month = 1; month <= 14; month += 1) {
+      const lastDayAtNoon = Date.UTC(2026, month, 0, 12)
+      const zone = month <= 7 ? BERLIN : 'America/New_York'
+      await boot(lastDayAtNoon + (month === 4 ? 9 * DAY : 0), zone)
+      // In July, the zone changes between nine o'clock in Berlin and in New York.
+      if (month >= 7) {
+        await boot(lastDayAtNoon, 'America/New_York')
+        await boot(lastDayAtNoon + DAY, 'America/New_York')
+      }
+    }
+    const days = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
+    expect(billed).toEqual(
+      days.map((day, index) => `2026-${String(index + 1).padStart(2, '0')}-${day} 09:00`),
+    )
+    expect(await first.mill.schedules.list()).toMatchObject([{ ended: true, jobCount: 12 }])
+  },
+)
 
 test.each([
   ['1mo', '2028-01-30T00:30+01:00', ['2028-01-30 00:30', '2028-02-29 00:30', '2028-03-30 00:30']],

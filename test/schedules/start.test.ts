@@ -6,6 +6,7 @@ import { untilBlocked } from '../support/blocked.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { statementSetup } from '../support/statement-setup.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
@@ -34,28 +35,31 @@ test('an interval fires first at its start, not earlier, and counts from it', as
   expect(await fire(t)).toEqual([50, 74])
 })
 
-test.each([undefined, 'key'])(
-  'three replicas that start a schedule now at each boot create one job (dedup: %s)',
-  async (dedup) => {
-    await using t = await manualSetup()
-    await using second = await manualSetup({ schema: t.schema })
-    await using third = await manualSetup({ schema: t.schema })
-    async function boot(afterMs: number): Promise<void> {
-      const calls = [t, second, third].map(({ mill, clock }) => {
-        clock.leap(afterMs)
-        return mill.schedule('s', { kind, every: '1d', startAt: new Date(clock.now()), dedup })
-      })
-      await Promise.all(calls)
-    }
-    await boot(0)
-    await boot(HOUR)
-    const [, fired] = await Promise.all([boot(0), fire(t)])
-    expect(fired).toEqual([0])
-    await boot(HOUR)
-    expect(await fire(t)).toEqual([0])
-    expect(await nextOf(t.mill, 's')).toBe(NOON + DAY)
-  },
-)
+for (const dedup of [undefined, 'key']) {
+  test(
+    `three replicas that start a schedule now at each boot create one job (dedup: ${dedup})`,
+    slowUnless(dedup === undefined),
+    async () => {
+      await using t = await manualSetup()
+      await using second = await manualSetup({ schema: t.schema })
+      await using third = await manualSetup({ schema: t.schema })
+      async function boot(afterMs: number): Promise<void> {
+        const calls = [t, second, third].map(({ mill, clock }) => {
+          clock.leap(afterMs)
+          return mill.schedule('s', { kind, every: '1d', startAt: new Date(clock.now()), dedup })
+        })
+        await Promise.all(calls)
+      }
+      await boot(0)
+      await boot(HOUR)
+      const [, fired] = await Promise.all([boot(0), fire(t)])
+      expect(fired).toEqual([0])
+      await boot(HOUR)
+      expect(await fire(t)).toEqual([0])
+      expect(await nextOf(t.mill, 's')).toBe(NOON + DAY)
+    },
+  )
+}
 
 test('until a schedule has fired, the registered start applies, earlier or later', async () => {
   await using t = await manualSetup()

@@ -7,6 +7,7 @@ import { untilBlocked } from '../support/blocked.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { endOf, fail, flow, startFlow, untilSuspended, workOn } from './flows.ts'
 import type { FlowHandler } from './flows.ts'
@@ -27,24 +28,30 @@ function createPayment(first: (signal: AbortSignal) => unknown) {
   return { pay, called, handlerWith, handler: handlerWith(ONCE) }
 }
 
-test.each([
+for (const [how, first, before, after] of [
   ['ignores its signal', hang, ONCE, ONCE],
   ['obeys its signal', obey, ONCE, ONCE],
   ['loses the option', obey, ONCE, {}],
   ['gains the option', obey, {}, ONCE],
-])('a step that %s is not repeated after a deploy', async (_how, first, before, after) => {
-  await using t = await setup()
-  const { pay, called, handlerWith } = createPayment(first)
-  const worker = await workOn(t.mill, handlerWith(before))
-  const { id } = await t.mill.enqueue(flow)
-  const signal = await called()
-  await worker.stop()
-  await workOn(t.mill, handlerWith(after))
+] as const) {
+  test(
+    `a step that ${how} is not repeated after a deploy`,
+    slowUnless(first === obey),
+    async () => {
+      await using t = await setup()
+      const { pay, called, handlerWith } = createPayment(first)
+      const worker = await workOn(t.mill, handlerWith(before))
+      const { id } = await t.mill.enqueue(flow)
+      const signal = await called()
+      await worker.stop()
+      await workOn(t.mill, handlerWith(after))
 
-  expect(await endOf(t, id)).toEqual({ inDoubt: true })
-  expect(signal.aborted).toBe(true)
-  expect(pay).toHaveBeenCalledOnce()
-})
+      expect(await endOf(t, id)).toEqual({ inDoubt: true })
+      expect(signal.aborted).toBe(true)
+      expect(pay).toHaveBeenCalledOnce()
+    },
+  )
+}
 
 test('the step may finish within the grace period', async () => {
   await using t = await setup()
@@ -103,23 +110,29 @@ test.each([ONCE, { retry: { failures: 1 } }])(
   },
 )
 
-test.each([{ failures: 1 }, { crashes: 5, backoff: { type: 'fixed', base: 1 } }] as const)(
-  'after a lost lease the handler can compensate, with the retry %o',
-  async (retry) => {
-    await using t = await manualSetup()
-    const { pay, called, handler } = createPayment(hang)
-    const id = await startFlow(t.mill, handler, { retry })
-    await called()
-    expect((await t.mill.jobs.steps(id).page()).items).toMatchObject([{ error: null }])
-    await t.sql.query(
-      `update leases set worker = 'gone', lease_ends_at = lease_ends_at - interval '90s'`,
-    )
-    await workOn(t.mill, handler)
+for (const retry of [
+  { failures: 1 },
+  { crashes: 5, backoff: { type: 'fixed', base: 1 } },
+] as const) {
+  test(
+    `after a lost lease the handler can compensate, with the retry ${JSON.stringify(retry)}`,
+    slowUnless('crashes' in retry),
+    async () => {
+      await using t = await manualSetup()
+      const { pay, called, handler } = createPayment(hang)
+      const id = await startFlow(t.mill, handler, { retry })
+      await called()
+      expect((await t.mill.jobs.steps(id).page()).items).toMatchObject([{ error: null }])
+      await t.sql.query(
+        `update leases set worker = 'gone', lease_ends_at = lease_ends_at - interval '90s'`,
+      )
+      await workOn(t.mill, handler)
 
-    expect(await endOf(t, id)).toEqual({ inDoubt: true })
-    expect(pay).toHaveBeenCalledOnce()
-  },
-)
+      expect(await endOf(t, id)).toEqual({ inDoubt: true })
+      expect(pay).toHaveBeenCalledOnce()
+    },
+  )
+}
 
 test.each([
   ['step', { timeout: 60_000 }, {}],

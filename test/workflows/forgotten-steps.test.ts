@@ -6,6 +6,7 @@ import { crashTest, runHandler, testMill } from 'millrace/testing'
 import { fakeService } from '../support/fake-service.ts'
 import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { child, endOf, fail, flow } from './flows.ts'
 import type { Flow } from './flows.ts'
@@ -49,6 +50,8 @@ describe.each([
   ['without middleware', []],
   ['with middleware', [passThrough]],
 ])('%s', (_, middleware) => {
+  const options = slowUnless(middleware.length === 0)
+
   test.each<[string, (run: Run<Flow>, item: string) => unknown]>([
     ['does nothing', () => undefined],
     ['sleeps', (run, item) => run.sleep(`sleep ${item}`, '1h')],
@@ -61,7 +64,7 @@ describe.each([
       'races a wait against a sleep',
       (run, item) => Promise.race([run.receive(`wait ${item}`, ['other']), run.sleep(item, '1h')]),
     ],
-  ])('a forgotten branch that %s between its steps ends first', async (_what, between) => {
+  ])('a forgotten branch that %s between its steps ends first', options, async (_what, between) => {
     const result = await play(
       (run, log) =>
         forget(async (item) => {
@@ -79,7 +82,7 @@ describe.each([
     ['a child dies', (run, name) => run.call(child, -1, { name }), 'negative'],
     ['a wait times out', (run, item) => run.waitFor(`other:${item}`, { timeout: 1 }), 'arrive'],
     ['a name repeats', (run) => run.step('same', () => 1), 'exists already'],
-  ])('the job is dead if %s in a forgotten branch', async (_what, work, message) => {
+  ])('the job is dead if %s in a forgotten branch', options, async (_what, work, message) => {
     const result = await play(
       (run) =>
         forget(async (item) => {

@@ -6,6 +6,7 @@ import { collect } from '../support/collect.ts'
 import { poolOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
+import { slowUnless } from '../support/tags.ts'
 import { child, endOf, fail, startFlow, workOnChildren } from './flows.ts'
 
 const page = defineJob('page', { input: typed<number>(), result: typed<unknown>() })
@@ -130,37 +131,55 @@ describe('results', () => {
     expect(reads).toEqual(numbers.map((index) => 1 + Math.floor(index / 10)))
   })
 
-  test.each(['remove', 'cleanup'])('and errors survive %s of the children', async (method) => {
-    await using t = await start(joinLater(true), { broken: [2] })
-    await t.drain()
-    const [dead] = await t.pageIds({ state: 'dead' })
-    if (method === 'remove') await t.mill.jobs.remove(await t.pageIds())
-    else {
-      for (const state of ['completed', 'dead'] as const)
-        await t.mill.jobs.cleanup({ ...PAGES, state, finishedBefore: '1s' })
-    }
+  for (const method of ['remove', 'cleanup']) {
+    test(
+      `and errors survive ${method} of the children`,
+      slowUnless(method === 'cleanup'),
+      async () => {
+        await using t = await start(joinLater(true), { broken: [2] })
+        await t.drain()
+        const [dead] = await t.pageIds({ state: 'dead' })
+        if (method === 'remove') await t.mill.jobs.remove(await t.pageIds())
+        else {
+          for (const state of ['completed', 'dead'] as const)
+            await t.mill.jobs.cleanup({ ...PAGES, state, finishedBefore: '1s' })
+        }
 
-    expect(await t.pageIds()).toEqual([])
-    expect(await t.resume()).toEqual([
-      { index: 0, id: expect.any(String), state: 'completed', result: 'p3' },
-      { index: 1, id: dead, state: 'dead', error: expect.objectContaining({ message: 'torn' }) },
-      { index: 2, id: expect.any(String), state: 'completed', result: 'p1' },
-    ])
-  })
+        expect(await t.pageIds()).toEqual([])
+        expect(await t.resume()).toEqual([
+          { index: 0, id: expect.any(String), state: 'completed', result: 'p3' },
+          {
+            index: 1,
+            id: dead,
+            state: 'dead',
+            error: expect.objectContaining({ message: 'torn' }),
+          },
+          { index: 2, id: expect.any(String), state: 'completed', result: 'p1' },
+        ])
+      },
+    )
+  }
 
-  test.each([false, true])(
-    'include a child that completed late (deleted: %s)',
-    async (isDeleted) => {
-      await using t = await start(joinLater(true), { broken: [2] })
-      await t.drain()
-      t.state.broken = []
-      await t.mill.jobs.retry(await t.pageIds({ state: 'dead' }))
-      await t.drain()
-      if (isDeleted) await t.mill.jobs.remove(await t.pageIds())
+  for (const isDeleted of [false, true]) {
+    test(
+      `include a child that completed late (deleted: ${isDeleted})`,
+      slowUnless(isDeleted),
+      async () => {
+        await using t = await start(joinLater(true), { broken: [2] })
+        await t.drain()
+        t.state.broken = []
+        await t.mill.jobs.retry(await t.pageIds({ state: 'dead' }))
+        await t.drain()
+        if (isDeleted) await t.mill.jobs.remove(await t.pageIds())
 
-      expect(await t.resume()).toMatchObject([{ result: 'p3' }, { result: 'p2' }, { result: 'p1' }])
-    },
-  )
+        expect(await t.resume()).toMatchObject([
+          { result: 'p3' },
+          { result: 'p2' },
+          { result: 'p1' },
+        ])
+      },
+    )
+  }
 
   test('cannot be read outside a step', async () => {
     await using t = await start(async (run) => collect(await run.gather(page, [1], NAMED)))
@@ -240,48 +259,60 @@ describe('a child that did not complete', () => {
     expect(await lastErrorOf(t)).toContain('another kind or input')
   })
 
-  test('may be retried by a filter and deleted before its dead parent is retried', async () => {
-    await using t = await start(gatherAndJoin, { broken: [2] })
-    await t.drain()
-    t.state.broken = []
-    expect(await t.mill.jobs.retry(PAGES)).toMatchObject({ applied: 1 })
-    await t.drain()
-    await t.mill.jobs.remove(await t.pageIds())
-    t.calls.length = 0
-    await t.mill.jobs.retry(t.id)
+  test(
+    'may be retried by a filter and deleted before its dead parent is retried',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await start(gatherAndJoin, { broken: [2] })
+      await t.drain()
+      t.state.broken = []
+      expect(await t.mill.jobs.retry(PAGES)).toMatchObject({ applied: 1 })
+      await t.drain()
+      await t.mill.jobs.remove(await t.pageIds())
+      t.calls.length = 0
+      await t.mill.jobs.retry(t.id)
 
-    expect(await t.drain()).toBe('["p3","p2","p1"]')
-    expect(t.calls).toEqual([])
-  })
+      expect(await t.drain()).toBe('["p3","p2","p1"]')
+      expect(t.calls).toEqual([])
+    },
+  )
 
-  test.each<[string, (run: BookRun, error: unknown) => unknown]>([
+  const reactions: [string, (run: BookRun, error: unknown) => unknown][] = [
     ['rethrew', (run, error) => refund(run).then(() => Promise.reject(error))],
     ['gave up', (run) => refund(run).then(() => fail(new GiveUp('refunded')))],
     ['completed', refund],
     ['waits', (run) => refund(run).then(() => run.sleep('idle', '1d'))],
     ['used no step', () => 'refunded'],
-  ])('is not repeated by a filter if the handler refunded and %s', async (_title, onFailure) => {
-    await using t = await start(
-      (run) => gatherAndJoin(run).catch((error: unknown) => onFailure(run, error)),
-      { broken: [2] },
-    )
-    await t.drain()
-    t.state.broken = []
-    t.calls.length = 0
+  ]
 
-    expect(await t.mill.jobs.retry(PAGES)).toMatchObject({
-      applied: 0,
-      blocked: [{ workflow: t.id, isCaught: true }],
-    })
-    expect(await t.mill.jobs.retry({ kind: 'book' }, { from: 'pages' })).toMatchObject({
-      applied: 0,
-    })
-    for (const filter of [{ kind: 'book' }, { queue: 'default' }]) {
-      await t.mill.jobs.retry(filter)
-      await t.drain()
-    }
-    expect(t.calls).toEqual([])
-  })
+  for (const [title, onFailure] of reactions) {
+    test(
+      `is not repeated by a filter if the handler refunded and ${title}`,
+      slowUnless(title === 'rethrew'),
+      async () => {
+        await using t = await start(
+          (run) => gatherAndJoin(run).catch((error: unknown) => onFailure(run, error)),
+          { broken: [2] },
+        )
+        await t.drain()
+        t.state.broken = []
+        t.calls.length = 0
+
+        expect(await t.mill.jobs.retry(PAGES)).toMatchObject({
+          applied: 0,
+          blocked: [{ workflow: t.id, isCaught: true }],
+        })
+        expect(await t.mill.jobs.retry({ kind: 'book' }, { from: 'pages' })).toMatchObject({
+          applied: 0,
+        })
+        for (const filter of [{ kind: 'book' }, { queue: 'default' }]) {
+          await t.mill.jobs.retry(filter)
+          await t.drain()
+        }
+        expect(t.calls).toEqual([])
+      },
+    )
+  }
 
   test('is repeated after a refund by a retry by id from the call', async () => {
     await using t = await start(
@@ -391,20 +422,23 @@ test('a caught gather is marked like a discarded call, and a caught call is not'
   ])
 })
 
-test.each<[string, (numbers: number[]) => Iterable<number>]>([
+for (const [title, from] of [
   ['an array', (numbers) => numbers],
   ['map.values()', (numbers) => new Map(numbers.entries()).values()],
   ['an iterator helper', (numbers) => numbers.values().map((number) => number)],
-])(
-  '%s in another order fails the run, instead of getting the results of others',
-  async (_title, from) => {
-    await using t = await start(async (run) =>
-      join(run, await run.gather(page, from(run.number === 1 ? [1, 2] : [2, 1]), NAMED)),
-    )
-    expect(await t.drain()).toBe('pending')
-    expect(await lastErrorOf(t)).toContain('another kind or input')
-  },
-)
+] satisfies [string, (numbers: number[]) => Iterable<number>][]) {
+  test(
+    `${title} in another order fails the run, instead of getting the results of others`,
+    slowUnless(title === 'an array'),
+    async () => {
+      await using t = await start(async (run) =>
+        join(run, await run.gather(page, from(run.number === 1 ? [1, 2] : [2, 1]), NAMED)),
+      )
+      expect(await t.drain()).toBe('pending')
+      expect(await lastErrorOf(t)).toContain('another kind or input')
+    },
+  )
+}
 
 test('the iterable is not stored as an empty object', async () => {
   await using t = await start(async (run) => {

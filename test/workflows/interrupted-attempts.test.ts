@@ -3,6 +3,7 @@ import { defineJob, StepFailedError, typed } from 'millrace'
 import { untilBlocked } from '../support/blocked.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { startFlow, endOf, fail, flow, workOn, stepsOf } from './flows.ts'
 import type { FlowHandler } from './flows.ts'
@@ -46,26 +47,29 @@ function hangsOnce(failures: number, first: (signal: AbortSignal) => Promise<nev
   return { attempts, handler }
 }
 
-test.each([
+for (const [failures, expected] of [
   [2, [1, 1, 2]],
   [1, [1]],
-])(
-  'after a crash that is not charged to the job, a step with %i failures is in doubt',
-  async (failures, expected) => {
-    await using t = await manualSetup()
-    const { attempts, handler } = hangsOnce(failures)
-    const ids = [await startFlow(t.mill, handler), (await t.mill.enqueue(flow)).id]
-    await until(() => (t.clock.advance(10), attempts.size === 2))
-    await loseWorker(t, handler)
+] as const) {
+  test(
+    `after a crash that is not charged to the job, a step with ${failures} failures is in doubt`,
+    slowUnless(failures === 2),
+    async () => {
+      await using t = await manualSetup()
+      const { attempts, handler } = hangsOnce(failures)
+      const ids = [await startFlow(t.mill, handler), (await t.mill.enqueue(flow)).id]
+      await until(() => (t.clock.advance(10), attempts.size === 2))
+      await loseWorker(t, handler)
 
-    for (const id of ids) {
-      expect(await endOf(t, id)).toEqual({ inDoubt: true })
-      expect(attempts.get(id)).toEqual(expected)
-    }
-  },
-)
+      for (const id of ids) {
+        expect(await endOf(t, id)).toEqual({ inDoubt: true })
+        expect(attempts.get(id)).toEqual(expected)
+      }
+    },
+  )
+}
 
-test.each([
+for (const [how, first] of [
   ['ignores', hang],
   [
     'obeys',
@@ -74,18 +78,24 @@ test.each([
         signal.addEventListener('abort', () => reject(signal.reason)),
       ),
   ],
-])('an attempt that %s a shutdown is in doubt, and is not counted', async (_how, first) => {
-  await using t = await setup()
-  const { attempts, handler } = hangsOnce(2, first)
-  const worker = await workOn(t.mill, handler)
-  const { id } = await t.mill.enqueue(flow)
-  await until(() => attempts.size)
-  await worker.stop()
-  await workOn(t.mill, handler)
+] as const) {
+  test(
+    `an attempt that ${how} a shutdown is in doubt, and is not counted`,
+    slowUnless(how === 'obeys'),
+    async () => {
+      await using t = await setup()
+      const { attempts, handler } = hangsOnce(2, first)
+      const worker = await workOn(t.mill, handler)
+      const { id } = await t.mill.enqueue(flow)
+      await until(() => attempts.size)
+      await worker.stop()
+      await workOn(t.mill, handler)
 
-  expect(await endOf(t, id)).toEqual({ inDoubt: true })
-  expect(attempts.get(id)).toEqual([1, 1, 2])
-})
+      expect(await endOf(t, id)).toEqual({ inDoubt: true })
+      expect(attempts.get(id)).toEqual([1, 1, 2])
+    },
+  )
+}
 
 test('a step stays in doubt after a manual retry', { tags: ['slow'] }, async () => {
   await using t = await setup()

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Run } from 'millrace'
 import { manualSetup, NOON } from '../support/mill.ts'
+import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { flow, outcomesOf, workOn } from './flows.ts'
 import type { Flow } from './flows.ts'
@@ -41,18 +42,24 @@ const steps =
   }
 const renamed: Release = (step) => step('pay', { renamedFrom: 'charge' })
 
-test.each([
+for (const [change, one, other, effects] of [
   ['a step is added', steps('a', 'c'), steps('a', 'b', 'c'), ['a', 'c', 'b']],
   ['a step is removed', steps('a', 'b', 'c'), steps('a', 'c', 'd'), ['a', 'b', 'c', 'd']],
   ['steps are reordered', steps('a', 'b'), steps('b', 'a'), ['a', 'b']],
   ['a step is renamed', steps('charge'), steps('pay'), ['charge', 'pay']],
   ['a step is renamed with renamedFrom', steps('charge'), renamed, ['charge']],
   ['the release with renamedFrom comes first', renamed, steps('charge'), ['charge']],
-])('two releases at once: %s', async (_change, one, other, effects) => {
-  const turns = await inTurns(one, other, one, other)
-  expect(turns.effects).toEqual(effects)
-  expect(turns.seen).toHaveLength(4)
-})
+] as const) {
+  test(
+    `two releases at once: ${change}`,
+    slowUnless(change === 'a step is added' || other === renamed),
+    async () => {
+      const turns = await inTurns(one, other, one, other)
+      expect(turns.effects).toEqual(effects)
+      expect(turns.seen).toHaveLength(4)
+    },
+  )
+}
 
 test('two releases at once: a result keeps its old shape', async () => {
   const { seen } = await inTurns(

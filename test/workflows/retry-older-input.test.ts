@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from 'millrace'
 import { testMill } from 'millrace/testing'
 import { poolOfFile } from '../support/file-database.ts'
+import { slowUnless } from '../support/tags.ts'
 
 type Revision = [document: string, revision: number]
 
@@ -57,18 +58,18 @@ test.each(['step', 'child'] as const)(
   },
 )
 
-test.each(['its id', 'force', 'a merge function'])(
-  'with %s, a retry repeats an older input',
-  async (cause) => {
+for (const cause of ['its id', 'force', 'a merge function']) {
+  test(`with ${cause}, a retry repeats an older input`, slowUnless(cause !== 'force'), async () => {
     await using mill = await afterOutage(cause === 'a merge function' ? 'merge function' : 'child')
     const which = cause === 'its id' ? mill.id : ({ state: 'dead' } as const)
     await mill.jobs.retry(which, { force: cause === 'force' })
     expect(await mill.written()).toContain('a1')
-  },
-)
+  })
+}
 
 test.each(['step', 'child'] as const)(
   'a %s with an older input is still skipped after the newer job has been deleted',
+  { tags: ['slow'] },
   async (form) => {
     await using mill = await afterOutage(form)
     await mill.jobs.remove({ state: 'completed' })

@@ -49,7 +49,7 @@ describe.each(CASES)('$name', ({ name, rule, index }) => {
   // The client decides about a job with a custom id. Each side has its own client, because a client repeats no warning.
   test.each(SEEDS)(
     'the server and the client decide alike: result, rows, locks, notifications and warnings (seed %i)',
-    slowUnless(name === 'rerun' || name === 'pending'),
+    slowUnless(name === 'pending'),
     async (seed) => {
       const warnings: string[] = []
       const logger = warningsInto(warnings)
@@ -158,27 +158,30 @@ test('a debounce in one transaction is due exactly one window after its last cal
   expect(await t.mill.jobs.get(id)).toMatchObject({ dueAt: new Date(t.clock.now() + 60_000) })
 })
 
-test.each([
+for (const { expiresMs, waitMs } of [
   { expiresMs: 100, waitMs: 150 },
   { expiresMs: 60_000, waitMs: 1_050 },
-])(
-  'a job that expires while a call waits $waitMs ms for its key is not kept',
-  async ({ expiresMs, waitMs }) => {
-    await using t = await manualSetup()
-    const sync = defineJob('sync', { dedup: { key: 'a', scope: 'live' }, merge: 'keep' })
-    const [first, second] = [await t.session(), await t.session()]
-    for (const session of [first, second]) await session.query('begin')
-    await t.mill.in(first).enqueue(sync, undefined, { expires: expiresMs })
-    const waiting = t.mill.in(second).enqueue(sync)
-    await untilBlocked(t.sql)
-    t.clock.advance(expiresMs)
-    // The server measures the wait with its own clock.
-    await first.query('select pg_sleep($1)', [waitMs / 1_000])
-    await first.query('commit')
-    expect(await waiting).toMatchObject({ outcome: 'inserted' })
-    await second.query('commit')
-  },
-)
+]) {
+  test(
+    `a job that expires while a call waits ${waitMs} ms for its key is not kept`,
+    slowUnless(waitMs < 1_000),
+    async () => {
+      await using t = await manualSetup()
+      const sync = defineJob('sync', { dedup: { key: 'a', scope: 'live' }, merge: 'keep' })
+      const [first, second] = [await t.session(), await t.session()]
+      for (const session of [first, second]) await session.query('begin')
+      await t.mill.in(first).enqueue(sync, undefined, { expires: expiresMs })
+      const waiting = t.mill.in(second).enqueue(sync)
+      await untilBlocked(t.sql)
+      t.clock.advance(expiresMs)
+      // The server measures the wait with its own clock.
+      await first.query('select pg_sleep($1)', [waitMs / 1_000])
+      await first.query('commit')
+      expect(await waiting).toMatchObject({ outcome: 'inserted' })
+      await second.query('commit')
+    },
+  )
+}
 
 test('after a wait for a new key, the merge has its own statement_timeout', async () => {
   await using t = await manualSetup()

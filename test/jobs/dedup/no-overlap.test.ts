@@ -87,25 +87,29 @@ test('they keep their order behind a job that ended in the same millisecond', as
   expect(await completeAll(t, kind)).toEqual([[1], [2], [3]])
 })
 
-test('the oldest of over 500 held jobs is released, wherever its row is stored', async () => {
-  await using t = await manualSetup()
-  const kind = defineJob('save', { input, dedup: 'k', merge: () => 'independent' })
-  await t.mill.enqueue(kind, 0)
-  const running = await claimOnly(t, kind)
-  await t.mill.enqueue(kind, 1)
-  t.clock.advance(1)
-  await t.mill.enqueueMany(
-    kind,
-    Array.from({ length: 600 }, () => 2),
-  )
-  for (const limit of [500, 101]) expect(await t.mill.claim({ kinds: [kind], limit })).toEqual([])
-  // After a vacuum, newer rows fill the space before older ones.
-  await t.sql.query(`
+test(
+  'the oldest of over 500 held jobs is released, wherever its row is stored',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const kind = defineJob('save', { input, dedup: 'k', merge: () => 'independent' })
+    await t.mill.enqueue(kind, 0)
+    const running = await claimOnly(t, kind)
+    await t.mill.enqueue(kind, 1)
+    t.clock.advance(1)
+    await t.mill.enqueueMany(
+      kind,
+      Array.from({ length: 600 }, () => 2),
+    )
+    for (const limit of [500, 101]) expect(await t.mill.claim({ kinds: [kind], limit })).toEqual([])
+    // After a vacuum, newer rows fill the space before older ones.
+    await t.sql.query(`
     with held as (delete from ready returning *)
     insert into ready select * from held order by job_id desc`)
-  await running.complete(undefined)
-  expect((await claimOnly(t, kind)).input).toBe(1)
-})
+    await running.complete(undefined)
+    expect((await claimOnly(t, kind)).input).toBe(1)
+  },
+)
 
 test('a held job starts before a newer one of its key, and before later jobs of its queue', async () => {
   await using t = await manualSetup()

@@ -7,6 +7,7 @@ import { poolOfFile } from '../../support/file-database.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { statementSetup } from '../../support/statement-setup.ts'
+import { slowUnless } from '../../support/tags.ts'
 import { addJob, publish } from '../add-job/calls.ts'
 
 const MINUTE = 60_000
@@ -119,7 +120,7 @@ test('otherwise the run is refused before any step, and neither fails nor fires 
   expect([...sent, ...(await mill.enqueued(refund))]).toEqual([])
 })
 
-test.each<[string, (t: ManualSetup) => Promise<unknown>]>([
+for (const [title, enqueue] of [
   ['a bulk call', ({ mill }) => mill.enqueueMany(plain, [1])],
   ['a transaction', (t) => inTransaction(t, plain, 1)],
   // It uses the server's clock.
@@ -134,16 +135,22 @@ test.each<[string, (t: ManualSetup) => Promise<unknown>]>([
       await mill.schedules.runNow('orders')
     },
   ],
-])('the job of %s is refused too, and continues with a scope', async (_title, enqueue) => {
-  await using t = await manualSetup()
-  const shop = createShop()
-  await publish(t, [plain])
-  await enqueue(t)
-  await deploy(t, shop, plain)
-  expect(shop.log).toEqual([])
-  await deployUntilDone(t, shop, recorded)
-  expect(shop.log).toEqual(['charge 1', 'ship 1'])
-})
+] satisfies [string, (t: ManualSetup) => Promise<unknown>][]) {
+  test(
+    `the job of ${title} is refused too, and continues with a scope`,
+    slowUnless(title === 'add_job'),
+    async () => {
+      await using t = await manualSetup()
+      const shop = createShop()
+      await publish(t, [plain])
+      await enqueue(t)
+      await deploy(t, shop, plain)
+      expect(shop.log).toEqual([])
+      await deployUntilDone(t, shop, recorded)
+      expect(shop.log).toEqual(['charge 1', 'ship 1'])
+    },
+  )
+}
 
 test.each<[string, object, EnqueueOptions?]>([
   ['a scope in the kind', { dedup: { key: 'A-17', scope: 'pending' } }],
@@ -171,35 +178,46 @@ test('a copy has no key, and runs', async () => {
 })
 
 describe('a job of 0.7.0', () => {
-  test.each<[string, (t: ManualSetup) => Promise<unknown>]>([
+  for (const [title, enqueue] of [
     ['enqueue', ({ mill }) => mill.enqueue(plain, 2)],
     ['a transaction', (t) => inTransaction(t, plain, 2)],
     ['add_job', ({ sql }) => addJob(sql, 'order', { payload: 2 })],
-  ])('finishes after %s has replaced its input', async (_title, enqueue) => {
-    await using t = await manualSetup()
-    const shop = createShop()
-    await publish(t, [plain])
-    await t.mill.enqueue(plain, 1)
-    await t.sql.query(`update jobs set options = '{"isReplacing":true}'`)
-    await enqueue(t)
-    await enqueue(t)
-    await deployUntilDone(t, shop, plain)
-    expect(shop.log).toEqual(['charge 2', 'ship 2'])
-  })
+  ] satisfies [string, (t: ManualSetup) => Promise<unknown>][]) {
+    test(
+      `finishes after ${title} has replaced its input`,
+      slowUnless(title === 'a transaction'),
+      async () => {
+        await using t = await manualSetup()
+        const shop = createShop()
+        await publish(t, [plain])
+        await t.mill.enqueue(plain, 1)
+        await t.sql.query(`update jobs set options = '{"isReplacing":true}'`)
+        await enqueue(t)
+        await enqueue(t)
+        await deployUntilDone(t, shop, plain)
+        expect(shop.log).toEqual(['charge 2', 'ship 2'])
+      },
+    )
+  }
 
-  test('finishes if a worker that ignores the mark has started it', async () => {
-    await using t = await manualSetup()
-    const shop = createShop()
-    await t.mill.enqueue(plain, 1)
-    await deploy(t, shop, recorded)
-    await deployUntilDone(t, shop, plain)
-    expect(shop.log).toEqual(['charge 1', 'ship 1'])
-  })
+  test(
+    'finishes if a worker that ignores the mark has started it',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await manualSetup()
+      const shop = createShop()
+      await t.mill.enqueue(plain, 1)
+      await deploy(t, shop, recorded)
+      await deployUntilDone(t, shop, plain)
+      expect(shop.log).toEqual(['charge 1', 'ship 1'])
+    },
+  )
 })
 
 describe('the deploy that adds a scope', () => {
   test.each(['record', 'live'] as const)(
     '%s charges once for calls during and after the refusal, also from old code',
+    { tags: ['slow'] },
     async (scope) => {
       await using t = await manualSetup()
       const shop = createShop()
@@ -219,20 +237,29 @@ describe('the deploy that adds a scope', () => {
     },
   )
 
-  test.each([
+  for (const [scope, merge] of [
     ['record', 'replace'],
     ['record', 'keep'],
     ['live', 'keep'],
-  ] as const)('%s runs one of two waiting jobs, with merge %s', async (scope, merge) => {
-    await using t = await manualSetup()
-    const shop = createShop()
-    const refund = defineJob('refund', { input: typed<HookInput>() })
-    await refuseTwo(t, defineJob('order', { input, dedup: 'A-17', merge, whenCancelled: refund }))
-    const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
-    await deploy(t, shop, scoped)
-    await deployUntilDone(t, shop, scoped)
-    expect(shop.log).toEqual(['charge 1', 'ship 1'])
-  })
+  ] as const) {
+    test(
+      `${scope} runs one of two waiting jobs, with merge ${merge}`,
+      slowUnless(merge === 'replace' || scope === 'live'),
+      async () => {
+        await using t = await manualSetup()
+        const shop = createShop()
+        const refund = defineJob('refund', { input: typed<HookInput>() })
+        await refuseTwo(
+          t,
+          defineJob('order', { input, dedup: 'A-17', merge, whenCancelled: refund }),
+        )
+        const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
+        await deploy(t, shop, scoped)
+        await deployUntilDone(t, shop, scoped)
+        expect(shop.log).toEqual(['charge 1', 'ship 1'])
+      },
+    )
+  }
 
   test('live with rerun runs the second job after the first', async () => {
     await using t = await manualSetup()
@@ -247,19 +274,25 @@ describe('the deploy that adds a scope', () => {
     expect(shop.log).toEqual(['charge 1', 'ship 1', 'charge 2', 'ship 2'])
   })
 
-  test.each([
+  for (const [scope, steps] of [
     ['live', 4],
     ['record', 2],
-  ] as const)('%s takes %i steps if a call came after the first workflow', async (scope, steps) => {
-    await using t = await manualSetup()
-    const shop = createShop()
-    const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
-    for (const order of [1, 2]) {
-      await t.mill.enqueue(plain, order)
-      await deployUntilDone(t, shop, scoped)
-    }
-    expect(shop.log).toHaveLength(steps)
-  })
+  ] as const) {
+    test(
+      `${scope} takes ${steps} steps if a call came after the first workflow`,
+      slowUnless(scope === 'live'),
+      async () => {
+        await using t = await manualSetup()
+        const shop = createShop()
+        const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
+        for (const order of [1, 2]) {
+          await t.mill.enqueue(plain, order)
+          await deployUntilDone(t, shop, scoped)
+        }
+        expect(shop.log).toHaveLength(steps)
+      },
+    )
+  }
 
   test('continues a job whose key only its call has passed, and keeps other keys apart', async () => {
     await using t = await manualSetup()

@@ -7,6 +7,7 @@ import { poolOfFile } from '../../support/file-database.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
+import { slowUnless } from '../../support/tags.ts'
 
 const MINUTE = 60_000
 
@@ -36,7 +37,7 @@ test('a job survives an outage of three hours, and runs within ten minutes of it
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failureLimit: 50 })
 })
 
-test.for<[Retry, string | null]>([
+const STORED: [Retry, string | null][] = [
   [{}, PLAIN_TEXT],
   [{ crashes: 1 }, '{"failures":50,"crashes":1,"backoff":{"capMs":600000}}'],
   [{ failures: 1, crashes: 1 }, '{"failures":1,"crashes":1}'],
@@ -44,24 +45,32 @@ test.for<[Retry, string | null]>([
   [{ failures: 50 }, '{"failures":50}'],
   [{ backoff: 'exponential' }, null],
   [{ backoff: 'fixed' }, '{"backoff":{"type":"fixed"}}'],
-])('the client and SQL store %j of a kind or a queue as %s', async ([retry, text]) => {
-  await using t = await manualSetup()
-  const declaring = defineJob('declaring', { input, retry })
-  const queued = defineJob('queued', { input, queue: 'slow' })
-  await t.mill.queues.set('slow', { retry })
-  for (const [kind, queue] of [
-    [declaring, 'default'],
-    [queued, 'slow'],
-  ] as const) {
-    await work(t.mill, kind)
-    await t.mill.enqueue(kind, 1)
-    await t.sql.query(
-      `select add_job($1, '1'), enqueue($1, '1', $2), enqueue_in_group('acme', $1, '1', $2)`,
-      [kind.name, queue],
-    )
-  }
-  expect(await storedTexts(t)).toEqual([text])
-})
+]
+
+for (const [retry, text] of STORED) {
+  test(
+    `the client and SQL store ${JSON.stringify(retry)} of a kind or a queue as ${text}`,
+    slowUnless(text === PLAIN_TEXT || retry.failures === 10),
+    async () => {
+      await using t = await manualSetup()
+      const declaring = defineJob('declaring', { input, retry })
+      const queued = defineJob('queued', { input, queue: 'slow' })
+      await t.mill.queues.set('slow', { retry })
+      for (const [kind, queue] of [
+        [declaring, 'default'],
+        [queued, 'slow'],
+      ] as const) {
+        await work(t.mill, kind)
+        await t.mill.enqueue(kind, 1)
+        await t.sql.query(
+          `select add_job($1, '1'), enqueue($1, '1', $2), enqueue_in_group('acme', $1, '1', $2)`,
+          [kind.name, queue],
+        )
+      }
+      expect(await storedTexts(t)).toEqual([text])
+    },
+  )
+}
 
 test('SQL gives the default to a kind that is not published', async () => {
   await using t = await manualSetup()
