@@ -27,6 +27,7 @@ import type { Statement } from './database/statement.ts'
 import { takeOverDirectory } from './database/takeover.ts'
 import { identifyDatabase } from './database/transaction-guard.ts'
 import { embeddedDirectory } from './database/drivers/pglite/pglite.ts'
+import { continueCommand } from './database/migrate/migration-command.ts'
 import { expectedCatalogue, lookupNames, parseCatalogue } from './database/verify/catalogue.ts'
 import type { Inspection } from './database/verify/check.ts'
 import { inspectQuickly, isInconclusive, QUICK_FACTS } from './database/verify/quick-check.ts'
@@ -176,7 +177,12 @@ async function startParts(
   const { origin, clock, engine } = executor
   const stopLogging = settings.logger === false ? undefined : logNotices(origin, settings.logger)
   allowMistakes(origin, settings.allow)
-  const failures = createFailureNotices(executor)
+  const failures = createFailureNotices({
+    origin,
+    clock,
+    events: executor.events,
+    continueCommand: (kind) => continueCommand(executor.namespace, kind),
+  })
   const enqueueLane = (): Lane => executor.lane('enqueue')
   const queueSettings = createQueueSettings({
     clock,

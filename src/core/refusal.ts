@@ -1,4 +1,4 @@
-/** The mistakes for which a run is refused, so that its job waits for corrected code (ADR 77). */
+/** The mistakes for which a run is refused, so that its job waits until someone continues it (ADR 77). */
 export type RefusalCode =
   | 'ambiguous-cron'
   | 'ambiguous-timezone'

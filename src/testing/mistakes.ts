@@ -13,7 +13,7 @@ export function describeMistake(code: MistakeCode, message: string, error: unkno
 /** The message with which a refused run fails a test. Undefined: this error is no refusal. */
 export function describeRefusal(error: RecordedError | null): string | undefined {
   if (error?.refusal === undefined) return undefined
-  return `Refused '${error.refusal.code}': ${error.message}\nThe job waits for corrected code.`
+  return `Refused '${error.refusal.code}': ${error.message}\nThe job waits until jobs.reschedule() continues it.`
 }
 
 /** Reports a client's mistakes that must fail a test, whatever its logger is, until the returned function is called. */

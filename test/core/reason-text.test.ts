@@ -28,7 +28,7 @@ test.each<readonly [what: string, reason: ExplainReason, shown: string]>([
   ],
   [
     'the error of a refused run',
-    { code: 'refused', mistake: 'same-id', error: SECRET, isRepeatable: true },
+    { code: 'refused', mistake: 'same-id', error: SECRET, isRepeatable: true, command: 'millrace' },
     'hidden error',
   ],
   ['a step', suspendedIn({ name: SECRET }), 'hidden step'],

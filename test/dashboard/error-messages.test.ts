@@ -124,7 +124,7 @@ test('no route shows a part of a message to a viewer who may not see payloads', 
   for (const sentence of [
     '(retrying after: ',
     'the provider is down (',
-    'waits for corrected code: ',
+    'The error: ',
     'on hold. Last error: ',
     '(unstorable-value). Last error: ',
     '"frame":"at ',

@@ -2,6 +2,7 @@ import { createClaimers } from '../../src/worker/inspect/claimers.ts'
 import type { ReportRow, RunningRow } from '../../src/worker/inspect/claimers.ts'
 import type { DueRow } from '../../src/health/attention/facts-statements.ts'
 import type { Facts } from '../../src/health/attention/facts.ts'
+import { createNamespace } from '../../src/database/namespace.ts'
 import { createCommand } from '../../src/health/command.ts'
 import type { FailingKind } from '../../src/health/attention/failing-kinds.ts'
 import type { LostRunsRow } from '../../src/health/attention/failure-statements.ts'
@@ -22,6 +23,7 @@ export function facts(
   const { workers = [worker()], running = [], completed = [], ...rest } = overrides
   return {
     now: NOW,
+    namespace: createNamespace(),
     command: createCommand({ schema: 'millrace', prefix: '' }),
     due: [],
     latent: [],

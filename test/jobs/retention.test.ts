@@ -28,6 +28,7 @@ async function redrive(runner: Runner, id: string): Promise<number> {
     is_forced: false,
     discards_signals: false,
     keeps_time: false,
+    keeps_refusal: false,
     by: null,
     why: null,
     hint_until: now,

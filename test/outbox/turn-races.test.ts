@@ -188,6 +188,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
       is_forced: false,
       discards_signals: false,
       keeps_time: false,
+      keeps_refusal: false,
       by: null,
       why: null,
       hint_until: '-infinity',

@@ -109,7 +109,7 @@ test('of thousands of identical failures only a few are logged, followed by a co
   const stop = logNotices(origin, logger)
   const clock = createManualClock(0)
   const events = createJobEvents(origin, clock.now)
-  const notices = createFailureNotices({ origin, clock, events })
+  const notices = createFailureNotices({ continueCommand: String, origin, clock, events })
   const fail = (id: string, line: number): void => {
     const stack = `Error: no answer for ${id}\n    at send (mail.js:${line}:1)`
     const error = JSON.stringify({ name: 'Error', message: `no answer for ${id}`, stack })

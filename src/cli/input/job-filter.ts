@@ -131,7 +131,14 @@ function parseStatus(text: string): number | null {
 
 const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 const REASONS: readonly DeadReason[] = ['failed', 'gave-up', 'expired', 'undecodable']
-const WAITING: readonly Waiting[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
+const WAITING: readonly Waiting[] = [
+  'due',
+  'scheduled',
+  'retrying',
+  'paused',
+  'suspended',
+  'refused',
+]
 
 function instantOf(option: string, text: string | undefined): Date | undefined {
   return text === undefined ? undefined : instantOption(option, text)

@@ -80,14 +80,16 @@ export type ExplainReason =
       readonly by: string
     }
   | {
-      /** Its last run was refused, so it waits for corrected code. */
+      /** Its last run was refused, so it waits until someone continues it. */
       readonly code: 'refused'
       /** The code of the mistake. */
       readonly mistake: string
       /** The message of the error, which names the cure. */
       readonly error: string
-      /** Whether a deploy continues the job. Otherwise only `jobs.reschedule` does. */
+      /** False if the job, or the step that was refused, may run only once. Check what it has done before you continue it. */
       readonly isRepeatable: boolean
+      /** The command that continues the refused jobs of its kind. */
+      readonly command: string
     }
   | { readonly code: 'expired'; readonly expiresAt: Date }
 

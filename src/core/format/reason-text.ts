@@ -40,12 +40,19 @@ export function reasonText(reason: ExplainReason, viewer?: Viewer): string {
     case 'key-halted':
       return `job ${reason.by} is dead and stops its key: retry that job, or skip it${viewer ? '' : ' with mill.outboxes.skip()'}`
     case 'refused': {
-      const action = reason.isRepeatable ? '' : ` and ${viewer ? '"Run now"' : 'jobs.reschedule()'}`
-      return `its run was refused (${reason.mistake}), and it waits for corrected code${action}: ${redact(reason.error, 'error', viewer)}`
+      const action = viewer ? 'click "Continue"' : `run \`${reason.command}\``
+      return `its run was refused (${reason.mistake}). ${continueAdvice(reason.isRepeatable)} ${action}. The error: ${redact(reason.error, 'error', viewer)}`
     }
     case 'expired':
       return `it expired at ${reason.expiresAt.toISOString()}; maintenance will end it`
   }
+}
+
+/** What comes before the action that continues a refused job. */
+export function continueAdvice(isRepeatable: boolean): string {
+  return isRepeatable
+    ? 'Deploy corrected code, and then'
+    : 'It or one of its steps may run only once, so check what it has done. Deploy corrected code, and then'
 }
 
 function redact(text: string, part: 'error' | 'step', viewer: Viewer | undefined): string {

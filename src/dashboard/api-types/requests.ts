@@ -9,7 +9,7 @@ import type { Time } from './values.ts'
 export interface JobsFilter {
   /** Selects among these jobs. */
   readonly id?: readonly string[]
-  readonly state?: readonly (StateName | WaitingName)[]
+  readonly state?: readonly (StateName | WaitingName | 'refused')[]
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
   /** Without `queue` it matches these groups in every queue. */

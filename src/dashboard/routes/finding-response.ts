@@ -94,7 +94,7 @@ function pagesOf(finding: Finding): Pages {
     'run-too-long': [job, jobs({ state: 'running' })],
     'workflow-stuck': [jobs({ state: 'suspended' }), job],
     'lock-outlives-run': [{ name: 'locks', of: null }, job],
-    'runs-refused': [job],
+    'runs-refused': [job, jobs({ state: 'refused' })],
     'patch-missing': [job],
     'keeps-failing': [job, failures('1d')],
     'blocked-too-long': [job, page('queues')],

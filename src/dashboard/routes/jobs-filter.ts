@@ -1,8 +1,7 @@
 import { NUMBER } from '../../core/message-rules.ts'
 import { AS_COUNTED } from '../../core/contracts/counted-filter.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import type { ErrorKey, JobFilter, JobState } from '../../index.ts'
-import type { WaitingName } from '../api-types/jobs.ts'
+import type { ErrorKey, JobFilter, JobState, Waiting } from '../../index.ts'
 import type { Parameters } from '../parameters.ts'
 import { HttpError } from '../http-error.ts'
 import type { RouteContext, Call } from '../route.ts'
@@ -31,7 +30,14 @@ export const FILTER_FIELDS: readonly string[] = [
 export const BODY_ONLY_FIELDS: readonly string[] = ['group', 'dedupKey', 'search', 'text', 'error']
 
 const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
-const WAITING: readonly WaitingName[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
+const WAITING: readonly Waiting[] = [
+  'due',
+  'scheduled',
+  'retrying',
+  'paused',
+  'suspended',
+  'refused',
+]
 
 export async function parseJobFilter(
   { parameters, seesPayloads }: Call,

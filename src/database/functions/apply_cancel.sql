@@ -18,12 +18,13 @@ begin
       due := case deleted.reason
         when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = of_id)
         when 'suspend' then null
+        when 'rerun' then null
         else deleted.due_at
       end;
       insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at)
       values (
         of_id, 'cancelled', deleted.kind, deleted.queue, deleted.run, deleted.failures, now_ms, millrace.prune_time(of_id, 'cancelled', now_ms),
-        by_whom, for_reason, case when due > now_ms and due < 'infinity' then due end
+        by_whom, for_reason, case when due > now_ms then due end
       )
       on conflict (job_id) do nothing;
       perform millrace.require_trigger(f.tableoid, 'finished_hook') from millrace.finished f, millrace.jobs j

@@ -60,7 +60,7 @@ begin
         from millrace.steps t
         where t.job_id = receivers.id and t.name = p_name
       ) is true)
-    )) and (r.reason = 'suspend' or r.reason = 'retry' and (
+    )) and (r.reason = 'suspend' or r.reason = 'retry' and (r.due_at < 'infinity') is true and (
         select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step')
         from millrace.steps w
         where w.job_id = r.job_id and w.outcome = 'waiting'

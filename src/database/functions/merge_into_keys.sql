@@ -2,7 +2,7 @@
 -- snapshot then misses the row, and does not run the old input. Each row is locked first, in the
 -- order of the keys, and only in the version that was read. If the job was merged, claimed or moved
 -- in between, nothing is written, and the enqueue reads it again. Steps in backoff follow the time and the failures of the job.
--- A job that this transaction has passed to `cancel_job` ends instead.
+-- A refused job takes the input, but keeps waiting. A job that this transaction has passed to `cancel_job` ends instead.
 create or replace function millrace.merge_into_keys(
   p_merges json, p_now timestamptz, p_asked_at timestamptz, p_may_defer boolean, p_hint_until timestamptz
 ) returns table (job_id text)
@@ -25,10 +25,11 @@ with x as materialized (
   where case current_setting('{{channel}}.has_cancels', true) when 'on' then not millrace.cancel_if_deferred(job_id) else true end
 ),
 held as materialized (
-  select x.*, h.tid, h.was_due_at
+  select x.*, h.tid, h.was_due_at, h.is_refused
   from x
   cross join lateral (
-    select r.ctid as tid, r.due_at as was_due_at
+    select r.ctid as tid, r.due_at as was_due_at,
+      r.due_at = 'infinity' and coalesce(r.reason, '') not in ('suspend', 'rerun', 'line') as is_refused
     from millrace.ready r
     where r.job_id = x.job_id
       and r.ctid = x.row_place::tid
@@ -50,15 +51,19 @@ changed as (
     queue = coalesce(a.queue, r.queue),
     priority = coalesce(a.priority, r.priority),
     lease_ms = coalesce(a.lease_ms, r.lease_ms),
-    due_at = coalesce(a.due_at, r.due_at),
+    due_at = case when a.is_refused then r.due_at else coalesce(a.due_at, r.due_at) end,
     expires_at = case when a.payload is null then r.expires_at else a.expires_at end,
     failures = case when a.is_replaced then 0 else r.failures end,
-    reason = case when (case r.reason when 'rerun' then a.due_at is not null else a.clears_reason end) then null else r.reason end
+    reason = case
+      when not a.is_refused and (case r.reason when 'rerun' then a.due_at is not null else a.clears_reason end) then null
+      else r.reason
+    end
   from held a
   where r.ctid = any (array(select tid from held))
     and (r.job_id = a.job_id) is true
   returning
-    r.job_id, r.queue, r.due_at, r.run, r.priority, a.payload, a.options, a.carry, a.is_replaced, a.entries, a.was_due_at
+    r.job_id, r.queue, r.due_at, r.run, r.priority, a.payload, a.options, a.carry, a.is_replaced, a.entries, a.was_due_at,
+    a.is_refused
 ),
 body as (
   update millrace.jobs j
@@ -99,7 +104,8 @@ carried as (
 logged as (
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
   select
-    c.job_id, p_asked_at, 'merged', c.run, e.failures, coalesce(e.due_at, c.was_due_at), e.decision, e.asked
+    c.job_id, p_asked_at, 'merged', c.run, e.failures, coalesce(case when not c.is_refused then e.due_at end, c.was_due_at),
+    e.decision, e.asked
   from changed c
   cross join lateral json_to_recordset(c.entries) as e(asked text, decision text, failures int, due_at timestamptz)
 ),

@@ -62,6 +62,9 @@ begin
     after.failures := 0;
     if is_rerun then
       job.options := replace(job.options::text, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}')::json;
+    elsif before.due_at = 'infinity' and coalesce(before.reason, '') not in ('suspend', 'rerun', 'line') then
+      -- A refused job takes the input, but keeps waiting.
+      null;
     elsif mode ->> 'type' = 'debounce' then
       after.reason := null;
       after.due_at := greatest(pending.due_at, least(

@@ -18,6 +18,15 @@ export function millraceCommand(
   return `npx --no-install millrace ${args}${namespaceFlags(namespace)}`
 }
 
+/** The command that continues the refused jobs of a kind. */
+export function continueCommand(
+  namespace: Pick<Namespace, 'schema' | 'prefix' | 'member'>,
+  kind: string,
+): string {
+  const filter = `${flag('--kind', kind)} --waiting refused`
+  return millraceCommand(namespace, `jobs reschedule ${filter} --delay 0s`)
+}
+
 /** The options that select this namespace, each after a space. Empty for the default one. */
 export function namespaceFlags(namespace: Pick<Namespace, 'schema' | 'prefix' | 'member'>): string {
   // A schema would not say which database it is in.

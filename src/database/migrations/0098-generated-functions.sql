@@ -2,6 +2,68 @@
 --
 -- Generated from src/database/functions by `npm run generate`; do not edit.
 
+-- Writes what the statement cancel_jobs does.
+create or replace function millrace.apply_cancel(of_id text, by_whom text, for_reason text, may_lock_lease boolean) returns text
+language plpgsql
+set enable_seqscan = off
+as $body$
+declare
+  now_ms constant timestamptz := date_trunc('milliseconds', clock_timestamp());
+  deleted record;
+  due timestamptz;
+  lease_holder text;
+begin
+  -- A claim or a settlement may move the job between two statements, and an update changes its ctid.
+  for attempt in 1 .. 1000 loop
+    delete from millrace.ready r
+    where r.ctid = (select w.ctid from millrace.ready w, (values (1), (2)) twice where w.job_id = any (array[of_id]) and w.job_id between of_id and of_id order by w.job_id limit 1)
+    returning r.kind, r.queue, r.run, r.failures, r.reason, r.due_at into deleted;
+    if found then
+      due := case deleted.reason
+        when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = of_id)
+        when 'suspend' then null
+        when 'rerun' then null
+        else deleted.due_at
+      end;
+      insert into millrace.finished (job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at)
+      values (
+        of_id, 'cancelled', deleted.kind, deleted.queue, deleted.run, deleted.failures, now_ms, millrace.prune_time(of_id, 'cancelled', now_ms),
+        by_whom, for_reason, case when due > now_ms then due end
+      )
+      on conflict (job_id) do nothing;
+      perform millrace.require_trigger(f.tableoid, 'finished_hook') from millrace.finished f, millrace.jobs j
+      where f.job_id = of_id and f.hook_id is null and j.id = of_id and millrace.readable(j.options) -> 'whenCancelled' is not null;
+      return 'pending';
+    end if;
+
+    if may_lock_lease then
+      update millrace.leases l
+      set
+        cancel_requested_at = coalesce(l.cancel_requested_at, now_ms),
+        cancel_by = case when l.cancel_requested_at is null then by_whom else l.cancel_by end,
+        cancel_why = case when l.cancel_requested_at is null then for_reason else l.cancel_why end
+      where l.job_id = of_id
+      returning l.worker into lease_holder;
+      if found then
+        perform millrace.send_hint('cancel ' || lease_holder) where pg_notification_queue_usage() < 0.5;
+        return 'running';
+      end if;
+    elsif (select true from millrace.leases l where l.job_id = of_id) then
+      return 'running';
+    end if;
+
+    perform from millrace.leases l where l.job_id = of_id
+    union all (select from millrace.ready r, (values (1), (2)) twice where r.job_id = any (array[of_id]) and r.job_id between of_id and of_id order by r.job_id limit 1);
+    if not found then
+      return null;
+    end if;
+  end loop;
+  raise serialization_failure using message = format('millrace: job %s kept changing while it was cancelled. Try again.', of_id);
+end
+$body$;
+
+comment on function millrace.apply_cancel is 'Internal: cancels one job for `cancel_job`.';
+
 -- The client calls merge functions, logs warnings and reads its clock again after a wait. A free key needs none of
 -- these, and usually neither does a pending job that has never run.
 create or replace function millrace.needs_client(job record, pending record, existing record, mode jsonb, at timestamptz)
@@ -40,3 +102,392 @@ grant execute on function millrace.needs_client to public;
 
 comment on function millrace.needs_client is
   'Internal. Whether write_job leaves the decision about a dedup key to the client.';
+
+-- `before` is the result of find_key, and `pending.due_at` the time that the call asked for. Returns false if the row has
+-- changed since. A call that has waited for the row then holds its lock, so its next attempt succeeds.
+create or replace function millrace.merge_job(
+  job record, pending record, before record, mode jsonb, at timestamptz, has_custom_id boolean
+) returns boolean
+language plpgsql
+as $body$
+declare
+  decision constant text := mode ->> 'merge';
+  is_client constant boolean := mode -> 'now' is not null;
+  after record := before;
+  old_options text;
+  first_call_at timestamptz;
+  is_rerun boolean;
+  is_repeated boolean;
+  step_ms numeric;
+  rounding interval := '0';
+  ignored text;
+begin
+  if decision = 'keep' and is_client then
+    -- Like merge_into_keys, this writes a new version, which concurrent calls detect.
+    update millrace.ready r set run = r.run where r.ctid = before.ctid and r.xmin = before.xmin;
+    if not found then
+      return false;
+    end if;
+  elsif decision = 'keep' or has_custom_id then
+    perform from millrace.ready r where r.ctid = before.ctid and r.xmin = before.xmin for no key update;
+    -- A call with the same id may have been merged during the wait.
+    if not found or has_custom_id and millrace.job_of_id(job.id) is not null then
+      return false;
+    end if;
+  end if;
+
+  if decision = 'replace' then
+    if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
+      select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
+      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%';
+    end if;
+
+    -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
+    -- is enough. Further versions cannot be pruned before the commit, and each later call would read them all. So a repeated
+    -- call rounds the clock up, to a step that grows with the age of the transaction.
+    is_repeated := not is_client
+      and (before.xmin = pg_current_xact_id()::xid or age(before.xmin) < 0 and millrace.is_own_write(before.xmin));
+    if is_repeated and (mode ->> 'type' = 'debounce' or mode -> 'hasRelativeExpiry' is not null) then
+      step_ms := least(1000, 10 ^ floor(log(greatest(1, date_part('epoch', at - now()) * 1000))));
+      rounding := (step_ms - 1 - (extract(epoch from job.created_at) * 1000)::bigint % step_ms) * interval '1 millisecond';
+      if mode -> 'hasRelativeExpiry' is not null then
+        pending.expires_at := pending.expires_at + rounding;
+      -- Rounding must not postpone a job past its expiry.
+      elsif pending.expires_at <= job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond' then
+        rounding := '0';
+      end if;
+    end if;
+
+    after.queue := pending.queue;
+    after.lease_ms := pending.lease_ms;
+    after.priority := least(before.priority, pending.priority);
+    if before.expires_at is not null then
+      after.expires_at := case when pending.expires_at is not null then greatest(before.expires_at, pending.expires_at) end;
+    end if;
+    after.failures := 0;
+    if is_rerun then
+      job.options := replace(job.options::text, '"isReplacing":true}', '"isReplacing":true,"isExclusive":true}')::json;
+    elsif before.due_at = 'infinity' and coalesce(before.reason, '') not in ('suspend', 'rerun', 'line') then
+      -- A refused job takes the input, but keeps waiting.
+      null;
+    elsif mode ->> 'type' = 'debounce' then
+      after.reason := null;
+      after.due_at := greatest(pending.due_at, least(
+        first_call_at + (mode ->> 'atMostMs')::float8 * interval '1 millisecond',
+        job.created_at + rounding + (mode ->> 'windowMs')::float8 * interval '1 millisecond'
+      ));
+    elsif mode ->> 'due' = 'new' then
+      after.reason := null;
+      after.due_at := greatest(case when is_repeated then least(at, before.due_at) else at end, pending.due_at);
+    -- A job that is held until a run of its key has ended counts as due.
+    elsif before.reason is distinct from 'rerun' then
+      after.reason := null;
+      after.due_at := least(before.due_at, greatest(at, pending.due_at));
+    end if;
+
+    if not is_repeated or after is distinct from before then
+      update millrace.ready r
+      set queue = after.queue, priority = after.priority, lease_ms = after.lease_ms, due_at = after.due_at,
+        expires_at = after.expires_at, failures = 0, reason = after.reason
+      where r.ctid = before.ctid and r.xmin = before.xmin;
+      if not found then
+        return false;
+      end if;
+    end if;
+    -- A merge adds no `lacksScope`, because a workflow that was stored without it must finish.
+    -- If this transaction wrote the newest input, no indexed column has to change. This index has the last version first.
+    if is_repeated then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority,
+        options = case when j.options::text like '%"lacksScope":true%' then job.options::text else replace(job.options::text, '"lacksScope":true', '"lacksScope":false') end::json,
+        overtaken_by = null, is_retried_by_id = null
+      where (j.id = before.job_id and (j.xmin = before.xmin or millrace.is_own_write(j.xmin))) is true and j.ctid = (
+        select n.ctid from millrace.jobs n
+        where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+        order by n.input_at desc, n.id desc
+        limit 1
+      );
+    end if;
+    if not (is_repeated and found) then
+      update millrace.jobs j
+      set payload = job.payload, queue = after.queue, priority = after.priority,
+        options = case when j.options::text like '%"lacksScope":true%' then job.options::text else replace(job.options::text, '"lacksScope":true', '"lacksScope":false') end::json,
+        overtaken_by = null, is_retried_by_id = null,
+        input_at = greatest(at, (
+          select n.input_at + interval '1 microsecond' from millrace.jobs n
+          where n.kind = job.kind and n.dedup_key = job.dedup_key and n.input_at is not null
+          order by n.input_at desc
+          limit 1
+        ))
+      where j.id = before.job_id;
+      if not found then
+        raise data_corrupted using
+          message = format('millrace: job %s has this dedup key, but no row in jobs', before.job_id),
+          hint = 'Delete its row in ready.';
+      end if;
+    end if;
+    if before.run > 0 then
+      update millrace.steps s set until = least(s.until, after.due_at), failures = 0
+      where s.job_id = before.job_id and (s.outcome = 'waiting' and s.failures > 0) is true;
+    end if;
+  end if;
+
+  -- Saved follow-ups count only together with the carry.
+  with uncarried as (
+    delete from millrace.carries c where c.job_id = before.job_id and decision = 'replace'
+  )
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
+  values (after.job_id, job.created_at, 'merged', after.run, after.failures, after.due_at, decision, job.id);
+  -- Claims have skipped the locked row.
+  if is_client then
+    ignored := millrace.announce_for_client(
+      after.queue, after.due_at, null, (mode -> 'mayDefer')::boolean, (mode ->> 'hintUntil')::timestamptz
+    );
+  else
+    ignored := millrace.announce_job(after.queue, after.due_at, null);
+  end if;
+  return true;
+end
+$body$;
+
+-- Default privileges may withhold it from roles that need it. It runs with the privileges of its caller.
+grant execute on function millrace.merge_job to public;
+
+comment on function millrace.merge_job is 'Internal. Replaces or keeps the pending job of a dedup key.';
+
+-- The order by id, and a column that no index has, keep the plan on the primary keys.
+--
+-- Statements on the application's connections are not prepared, and this one takes longer to plan than to run. A function
+-- caches its plan. The settings keep a plan that was made for empty tables on the indexes.
+create or replace function millrace.insert_signals(
+  p_ids text[], p_is_filtered boolean, p_kind text, p_key text, p_wakes boolean, p_name text,
+  p_now timestamptz, p_value json, p_may_defer boolean, p_hint_until timestamptz
+) returns table (matched integer, applied integer, stored integer)
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set jit = off
+set plan_cache_mode = force_generic_plan
+as $body$
+begin
+  return query
+  with live as materialized (
+    select w.job_id
+    from unnest(p_ids) x (id)
+    cross join lateral (select r.job_id from millrace.ready r, (values (1), (2)) twice where r.job_id = any (array[x.id]) and r.job_id between x.id and x.id order by r.job_id limit 1) w
+    union all
+    (select job_id from millrace.leases where job_id = any (p_ids) order by job_id)
+  ),
+  found as materialized (
+    select
+      j.id, j.id in (select job_id from live) as is_live,
+      case when j.id not in (select job_id from live) then (
+        select
+          (f.state = 'dead' or f.state = 'cancelled' and (select true from millrace.children c where c.child_id = j.id))
+          and not (p_is_filtered and (
+            select true from millrace.jobs n
+            where n.kind = j.kind and n.dedup_key = j.dedup_key and n.id > j.id
+            order by n.id
+            limit 1
+          ) is true)
+        from millrace.finished f
+        where f.job_id = j.id
+        order by f.job_id
+        limit 1
+      ) end is true as is_retriable
+    from millrace.jobs j
+    where j.id = any (p_ids) and j.kind = p_kind
+  ),
+  receivers as materialized (
+    select f.id
+    from found f
+    where (f.is_live or f.is_retriable) and (
+      select true from millrace.signals s where s.job_id = f.id and s.key = p_key order by s.key limit 1
+    ) is null
+  ),
+  suspended as materialized (
+    select r.ctid as tid
+    from millrace.ready r
+    where p_wakes and r.ctid = any (array(
+      select (select w.ctid from millrace.ready w, (values (1), (2)) twice where w.job_id = any (array[id]) and w.job_id between id and id order by w.job_id limit 1)
+      from receivers where not ((
+        select t.outcome <> 'waiting' and (t.type = 'signal' and t.accepts is null and (
+          select true from millrace.steps o where o.job_id = t.job_id and o.outcome = 'waiting' and o.accepts is not null limit 1
+        ) is null)
+        from millrace.steps t
+        where t.job_id = receivers.id and t.name = p_name
+      ) is true)
+    )) and (r.reason = 'suspend' or r.reason = 'retry' and (r.due_at < 'infinity') is true and (
+        select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step')
+        from millrace.steps w
+        where w.job_id = r.job_id and w.outcome = 'waiting'
+      )) is true
+    for update skip locked
+  ),
+  woken as (
+    update millrace.ready
+    set reason = null, due_at = least(due_at, p_now)
+    where ctid = any (array(select tid from suspended))
+    returning job_id, queue, due_at
+  ),
+  stored as (
+    insert into millrace.signals (job_id, name, sent_at, is_of_child, is_new, value, key)
+    select id, p_name, p_now, false, id not in (select job_id from woken), p_value, p_key
+    from receivers
+    order by id
+    on conflict (job_id, key) where key is not null do nothing
+    returning is_new
+  ),
+  hints as (
+    select count(case when p_may_defer then millrace.send_hint(h.hint) else pg_notify('{{channel}}', h.hint) end) as sent
+    from (
+      select 'due ' || floor(extract(epoch from min(due_at)) * 1000)::bigint || ' ' || queue as hint
+      from woken
+      where due_at <= p_hint_until
+      group by queue
+    ) h
+    where (select pg_notification_queue_usage() < 0.5)
+  ),
+  announced as (
+    select count(case when p_may_defer then millrace.send_hint('signals') else pg_notify('{{channel}}', 'signals') end) as sent
+    where (select true from stored where is_new limit 1)
+      and p_hint_until > '-infinity' and (select pg_notification_queue_usage() < 0.5)
+  )
+  select
+    (select count(*) from found where is_live or not p_is_filtered)::int4 as matched,
+    (select count(*) from found where is_live)::int4 as applied,
+    (select count(*) from found where is_retriable)::int4 as stored
+  where (select sent from hints) + (select sent from announced) is not null;
+end
+$body$;
+
+-- Default privileges may withhold it from roles that need it. It runs with the privileges of its caller.
+grant execute on function millrace.insert_signals to public;
+
+comment on function millrace.insert_signals is 'Internal. Stores a signal for jobs, and optionally wakes them.';
+
+-- Writes merges. A row of `ready` is updated even if no value changes: a claim with an older
+-- snapshot then misses the row, and does not run the old input. Each row is locked first, in the
+-- order of the keys, and only in the version that was read. If the job was merged, claimed or moved
+-- in between, nothing is written, and the enqueue reads it again. Steps in backoff follow the time and the failures of the job.
+-- A refused job takes the input, but keeps waiting. A job that this transaction has passed to `cancel_job` ends instead.
+create or replace function millrace.merge_into_keys(
+  p_merges json, p_now timestamptz, p_asked_at timestamptz, p_may_defer boolean, p_hint_until timestamptz
+) returns table (job_id text)
+language plpgsql
+set enable_seqscan = off
+set enable_bitmapscan = off
+set jit = off
+set plan_cache_mode = force_generic_plan
+as $body$
+#variable_conflict use_column
+begin
+return query
+with x as materialized (
+  select *
+  from json_to_recordset(p_merges) as a(
+    job_id text, row_place text, row_version text, payload text, queue text, priority smallint, lease_ms bigint,
+    options text, expires_at timestamptz, due_at timestamptz, carry text, is_replaced boolean, starts_over boolean,
+    clears_reason boolean, entries json
+  )
+  where case current_setting('{{channel}}.has_cancels', true) when 'on' then not millrace.cancel_if_deferred(job_id) else true end
+),
+held as materialized (
+  select x.*, h.tid, h.was_due_at, h.is_refused
+  from x
+  cross join lateral (
+    select r.ctid as tid, r.due_at as was_due_at,
+      r.due_at = 'infinity' and coalesce(r.reason, '') not in ('suspend', 'rerun', 'line') as is_refused
+    from millrace.ready r
+    where r.job_id = x.job_id
+      and r.ctid = x.row_place::tid
+      and r.xmin = x.row_version::xid
+      and (r.expires_at is null or r.expires_at > p_now)
+    limit 1
+    for no key update
+  ) h
+  where (
+    select true
+    from json_to_recordset(x.entries) as e(asked text)
+    where (select true from millrace.journal j where j.asked_id = e.asked limit 1)
+    limit 1
+  ) is null
+),
+changed as (
+  update millrace.ready r
+  set
+    queue = coalesce(a.queue, r.queue),
+    priority = coalesce(a.priority, r.priority),
+    lease_ms = coalesce(a.lease_ms, r.lease_ms),
+    due_at = case when a.is_refused then r.due_at else coalesce(a.due_at, r.due_at) end,
+    expires_at = case when a.payload is null then r.expires_at else a.expires_at end,
+    failures = case when a.is_replaced then 0 else r.failures end,
+    reason = case
+      when not a.is_refused and (case r.reason when 'rerun' then a.due_at is not null else a.clears_reason end) then null
+      else r.reason
+    end
+  from held a
+  where r.ctid = any (array(select tid from held))
+    and (r.job_id = a.job_id) is true
+  returning
+    r.job_id, r.queue, r.due_at, r.run, r.priority, a.payload, a.options, a.carry, a.is_replaced, a.entries, a.was_due_at,
+    a.is_refused
+),
+body as (
+  update millrace.jobs j
+  set (payload, queue, priority, options) = (
+    -- A merge adds no `lacksScope`, as in merge_job.
+    select c.payload::json, c.queue, c.priority,
+      case when j.options::text like '%"lacksScope":true%' then c.options else replace(c.options, '"lacksScope":true', '"lacksScope":false') end::json
+    from changed c where c.job_id = j.id
+  ), input_at = greatest(p_now, (
+      select n.input_at from millrace.jobs n
+      where n.kind = j.kind and n.dedup_key = j.dedup_key and n.input_at is not null
+      order by n.input_at desc, n.id desc
+      limit 1
+    ) + interval '1 microsecond'), overtaken_by = null, is_retried_by_id = null
+  where j.id = any (array(select job_id from changed where payload is not null))
+),
+attempts as (
+  update millrace.steps s
+  set (until, failures) = (
+    select least(s.until, c.due_at), case when c.is_replaced then 0 else s.failures end from changed c where c.job_id = s.job_id
+  )
+  where s.job_id = any (array(select job_id from changed where run > 0 and payload is not null))
+    and s.outcome = 'waiting' and s.failures > 0
+),
+uncarried as (
+  delete from millrace.carries
+  where job_id = any (array(select job_id from changed where is_replaced and carry is null))
+),
+carried as (
+  insert into millrace.carries as c (job_id, carry)
+  select job_id, carry::json
+  from changed
+  where carry is not null
+  on conflict (job_id) do update
+  set carry = excluded.carry,
+    follow_ups_from = case when c.job_id not in (select job_id from x where starts_over) then c.follow_ups_from end
+),
+logged as (
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
+  select
+    c.job_id, p_asked_at, 'merged', c.run, e.failures, coalesce(case when not c.is_refused then e.due_at end, c.was_due_at),
+    e.decision, e.asked
+  from changed c
+  cross join lateral json_to_recordset(c.entries) as e(asked text, decision text, failures int, due_at timestamptz)
+),
+hints as (
+  select count(millrace.announce_for_client(h.queue, h.due_at, null, p_may_defer, p_hint_until)) as sent
+  from (select queue, min(due_at) as due_at from changed group by queue) h
+)
+select changed.job_id
+from changed
+where (select sent from hints) is not null;
+end
+$body$;
+
+-- Default privileges may withhold it from roles that need it. It runs with the privileges of its caller.
+grant execute on function millrace.merge_into_keys to public;
+
+comment on function millrace.merge_into_keys is 'Internal. Writes the merges that a client has decided.';

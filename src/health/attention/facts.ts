@@ -42,6 +42,7 @@ import { FULL_WORKERS_THRESHOLD_MS, isFull, stalledMsOf } from './slots.ts'
 import { readStalls } from './stalls.ts'
 import type { StallFacts } from './stalls.ts'
 import type { TargetOf } from '../targets.ts'
+import type { Namespace } from '../../database/namespace.ts'
 import { createCommand } from '../command.ts'
 import type { Command } from '../command.ts'
 import type { LatentRow } from '../latent-statements.ts'
@@ -59,6 +60,7 @@ import type { CommitDelay } from '../../database/citus/barrier.ts'
 export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly now: number
   readonly command: Command
+  readonly namespace: Namespace
   readonly due: readonly DueRow[]
   /** Jobs that a worker must first make due, while no live one does. */
   readonly latent: readonly LatentRow[]
@@ -171,6 +173,7 @@ export async function readFacts(
   return {
     now,
     command: createCommand(namespace),
+    namespace,
     ...ofQueues,
     ...ofFailures,
     ...(await readStalls(runner, now, targetOf)),

@@ -12,6 +12,9 @@ import type { FailingKind } from './failing-kinds.ts'
 import type { Facts } from './facts.ts'
 import { MAX_COUNTED_LEASES, MAX_REFUSED_JOBS } from './failure-statements.ts'
 import { failsOften, isQuietAfterFailures, MIN_FAILURE_RATE } from './failure-rate.ts'
+import { continueAdvice } from '../../core/format/reason-text.ts'
+import { continueCommand } from '../../database/migrate/migration-command.ts'
+import { dateOrNull } from '../../jobs/inspect/records.ts'
 
 const MIN_RETRYING_JOBS = 10
 const MAX_TOLERATED_LOST_RUNS = 5
@@ -76,9 +79,8 @@ function minutesText(ms: number): string {
   return ms < 60_000 ? 'less than a minute' : formatAge(ms - (ms % 60_000))
 }
 
-export function refusedRuns({ command, refusedKinds }: Facts): readonly Finding[] {
+export function refusedRuns({ namespace, refusedKinds }: Facts): readonly Finding[] {
   return refusedKinds.map(({ kind, jobs, job_id: job, code, message, is_repeatable, at }) => {
-    const resume = command('jobs reschedule --delay 0s', [job])
     return {
       ...ofRule('runs-refused'),
       level: 'error',
@@ -86,8 +88,8 @@ export function refusedRuns({ command, refusedKinds }: Facts): readonly Finding[
       job,
       message: `${formatCount(cappedCount(jobs, MAX_REFUSED_JOBS), 'job')} cannot continue, because a run was refused (${code}).`,
       error: message,
-      cure: `Correct the code as the error says, and deploy it. ${is_repeatable ? 'If a job still waits afterwards' : 'Then, because the job or one of its steps may run only once, check that it can start again'}, make it due: ${resume}`,
-      since: new Date(at),
+      cure: `${continueAdvice(is_repeatable)} run: ${continueCommand(namespace, kind)}`,
+      since: dateOrNull(at),
     }
   })
 }

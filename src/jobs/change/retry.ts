@@ -105,6 +105,7 @@ export function retry(
         is_by_id: isById,
         discards_signals: discardSignals,
         keeps_time: due === 'as-before',
+        keeps_refusal: false,
         hint_until: context.hintUntil(),
       }
       for (const { row } of jobs.filter(isRetriable)) {

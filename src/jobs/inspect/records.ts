@@ -155,7 +155,10 @@ function acknowledgementOf(row: JobRow): Pick<DeadJob, 'acknowledged'> {
 }
 
 function wasDue(milliseconds: number | null): { readonly wasDueAt?: Date } {
-  return milliseconds === null ? {} : { wasDueAt: dateFrom(milliseconds) }
+  // A refused job had no due time.
+  return milliseconds === null || milliseconds === Infinity
+    ? {}
+    : { wasDueAt: dateFrom(milliseconds) }
 }
 
 function endOf(row: JobRow): Ended {

@@ -1,18 +1,28 @@
-// In SQL: which jobs wait for corrected code (ADR 77). `row` is the alias of a row of `ready`.
+// In SQL: which jobs are refused, and so wait until someone continues them (ADR 77).
 
-/** The condition of the index `ready_refused`. It does not ask for `retry`, because a merge may clear the reason. */
+/**
+ * The condition of the index `ready_refused`, for an alias of `ready`. It does not ask for `retry`, because the undo of a
+ * cancel sets another reason. The SQL functions that merge have the same condition.
+ */
 export const isRefused = (row: string): string =>
   `(${row}.due_at = 'infinity' and coalesce(${row}.reason, '') not in ('suspend', 'rerun', 'line'))`
 
-/** A subquery for the journal entries of the job's refused runs. */
-export const refusalsOf = (jobId: string): string =>
-  `(select * from millrace.journal e where e.job_id = ${jobId} and e.outcome = 'retried' and e.due_at = 'infinity')`
+/** For an alias of `journal`. `is true` keeps the planner from `journal_failures`, which has the failures of all jobs. */
+export const isRefusalEntry = (row: string): string =>
+  `(${row}.outcome = 'retried' and ${row}.due_at = 'infinity') is true`
 
-/** A subquery for the latest of them, with the fields of its error. */
+/** A subquery with one row: the job's latest refusal. 0.8.0 may have trimmed that entry, but the job is still refused. */
 export const lastRefusalOf = (jobId: string): string => `(
     select
-      e.at, e.worker, x.error ->> 'message' as message, x.error #>> '{refusal,code}' as code,
-      (x.error #>> '{refusal,isRepeatable}')::boolean as is_repeatable
-    from (select * from ${refusalsOf(jobId)} e order by e.id desc limit 1) e
+      e.at, coalesce(x.error ->> 'message', 'the journal no longer has its error') as message,
+      coalesce(x.error #>> '{refusal,code}', 'unknown') as code,
+      (x.error #>> '{refusal,isRepeatable}')::boolean is true as is_repeatable
+    from (select) one
+    left join (
+      select e.at, e.error from millrace.journal e
+      where e.job_id between ${jobId} and ${jobId} and ${isRefusalEntry('e')}
+      order by e.job_id desc, e.id desc
+      limit 1
+    ) e on true
     cross join lateral (select millrace.readable(e.error) as error) x
   )`

@@ -41,6 +41,7 @@ const RETRY_PARAMS = {
   is_forced: false,
   discards_signals: false,
   keeps_time: false,
+  keeps_refusal: true,
   by: null,
   why: 'its parent was retried',
 }

@@ -343,6 +343,7 @@ export const SAMPLES: readonly PlanSample[] = [
       is_forced: false,
       discards_signals: false,
       keeps_time: true,
+      keeps_refusal: false,
       ...decision,
     },
     ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey', 'outbox_heads_pkey'],

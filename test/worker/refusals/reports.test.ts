@@ -9,7 +9,7 @@ const handlers = defineHandlers().handle(report, (_, run) =>
 )
 const CODE = 'timestamp-as-duration'
 
-test('the log, jobs.explain and a finding give the kind, the mistake and its cure, however long the jobs wait', async () => {
+test('the log, jobs.explain and a finding give the kind, the mistake, its cure and the command, however long the jobs wait', async () => {
   const errors: unknown[] = []
   const logger = {
     error: (facts: object, message: string) => void errors.push({ ...facts, message }),
@@ -26,14 +26,21 @@ test('the log, jobs.explain and a finding give the kind, the mistake and its cur
   )
 
   const cure = expect.stringContaining('Date')
+  const command = `npx --no-install millrace jobs reschedule --kind report --waiting refused --delay 0s --schema ${mill.schema}`
   expect(errors).toMatchObject([
-    { kind: 'report', job: id, error: cure, message: expect.stringContaining(CODE) },
+    {
+      kind: 'report',
+      job: id,
+      error: cure,
+      message: expect.stringMatching(`${CODE}.*${command}$`),
+    },
   ])
   expect((await mill.jobs.explain(id)).reasons[0]).toEqual({
     code: 'refused',
     mistake: CODE,
     error: cure,
     isRepeatable: true,
+    command,
   })
   const findings = await mill.health.attention()
   expect(findings.find(({ rule }) => rule === 'runs-refused')).toMatchObject({
@@ -42,5 +49,6 @@ test('the log, jobs.explain and a finding give the kind, the mistake and its cur
     job: id,
     message: `1 job cannot continue, because a run was refused (${CODE}).`,
     error: cure,
+    cure: expect.stringContaining(command),
   })
 })

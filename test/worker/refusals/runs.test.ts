@@ -3,6 +3,7 @@ import { defineHandlers, defineJob, typed } from '../../../src/index.ts'
 import type { JobKind, Middleware } from '../../../src/index.ts'
 import { crashTest, replayJob, runHandler, testMill } from '../../../src/testing/index.ts'
 import { poolOfFile } from '../../support/file-database.ts'
+import { continueRefused } from '../../support/refused-jobs.ts'
 import { gate } from '../../support/gate.ts'
 
 const TIMESTAMP = Date.UTC(2030, 0, 1)
@@ -39,6 +40,7 @@ test('a refused workflow cannot catch the error, waits without a failure or hook
   expect(await mill.jobs.count({ kind: refund })).toMatchObject({ value: 0 })
   expect(effects).toEqual(['charge', 'deferred'])
 
+  await continueRefused(mill)
   await mill.drain(release(1_000), { for: '1m' })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failures: 0 })
   expect(effects.filter((effect) => effect !== 'deferred')).toEqual(['charge', 'ship'])
@@ -102,16 +104,19 @@ test('another handler gets the error, so that it frees what it holds, but cannot
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
-test('a handler cannot ignore a refused call on the client', async () => {
+test('a call on the client throws, and refuses the run only if the handler does not catch that', async () => {
   await using mill = await open()
-  const handlers = defineHandlers().handle(order, () =>
-    Promise.allSettled([mill.enqueue(mail, undefined, { delay: TIMESTAMP })]),
-  )
-  await mill.enqueue(order)
-  await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
+  const call = () => mill.enqueue(mail, undefined, { delay: TIMESTAMP })
+  const caught = await mill.enqueue(order)
+  await mill.drain(defineHandlers().handle(order, () => Promise.allSettled([call()])))
+  expect(await mill.jobs.get(caught.id)).toMatchObject({ state: 'completed' })
+
+  const uncaught = await mill.enqueue(order)
+  await expect(mill.drain(defineHandlers().handle(order, call))).rejects.toThrow(REFUSED)
+  expect(await mill.jobs.get(uncaught.id)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
-test('a wrapped refusal counts too, and no deploy continues the at-most-once step that it has ended', async () => {
+test('a wrapped refusal counts too, and the advice warns of the at-most-once step that it has ended', async () => {
   await using mill = await open()
   const remind = () =>
     mill.jobs.reschedule([], { delay: TIMESTAMP }).catch((cause: unknown) => {
@@ -122,8 +127,9 @@ test('a wrapped refusal counts too, and no deploy continues the at-most-once ste
   )
   const { id } = await mill.enqueue(order)
   await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
-  expect(await mill.drain(handlers)).toEqual([])
-  expect((await mill.jobs.explain(id)).reasons[0]).toMatchObject({ isRepeatable: false })
+  const { summary, reasons } = await mill.jobs.explain(id)
+  expect(reasons[0]).toMatchObject({ isRepeatable: false })
+  expect(summary).toContain('may run only once')
 })
 
 test('a step that causes the refusal is rolled back without a failed attempt, and a step beside it is recorded', async () => {
@@ -147,6 +153,7 @@ test('a step that causes the refusal is rolled back without a failed attempt, an
 
   await expect(mill.drain(release(false))).rejects.toThrow("'enqueue-outside-transaction'")
   expect(await mill.jobs.count({ kind: mail })).toMatchObject({ value: 0 })
+  await continueRefused(mill)
   await mill.drain(release(true))
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failures: 0 })
   expect(await mill.jobs.count({ kind: mail })).toMatchObject({ value: 1 })
@@ -176,6 +183,7 @@ test('the error of a call on the client refuses the run if it leaves a step', as
   })
   const { id } = await mill.enqueue(order)
   await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
+  await continueRefused(mill)
   await mill.drain(
     defineHandlers().handle(order, (_, run) =>
       run.step('remind', () => {}, { retry: { failures: 1 } }),
@@ -242,6 +250,7 @@ test('a new name for a gather without results runs its children again, and nothi
       .handle(part, () => 7)
   await mill.enqueue(order)
   await expect(mill.drain(release(defineJob('part'), 'parts'))).rejects.toThrow('a new name')
+  await continueRefused(mill)
   await mill.drain(release(defineJob('part', { result: typed<number>() }), 'parts with results'))
   expect(effects).toEqual(['charge', 7])
 })

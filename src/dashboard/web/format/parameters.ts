@@ -2,7 +2,7 @@ import { TIME_RANGES } from '../../../core/time/time-ranges.ts'
 import type { PageName } from '../../api-types/overview.ts'
 import { WORKER_STATUSES } from '../../worker-filter.ts'
 import type { Route } from './fragment.ts'
-import { JOB_STATUSES } from './states.ts'
+import { STATE_FILTERS } from './states.ts'
 
 /** The values of the job list's `created`. */
 export const AGES: readonly (readonly [name: string, text: string, ms: number])[] = [
@@ -26,7 +26,7 @@ function isOneOf(known: readonly string[]): Check {
 const PARAMETERS: Partial<Record<PageName, Readonly<Record<string, Check>>>> = {
   overview: { last: isOneOf(TIME_RANGES), queue: isText, kind: isText },
   jobs: {
-    state: isOneOf(JOB_STATUSES),
+    state: isOneOf(STATE_FILTERS),
     kind: isText,
     queue: isText,
     created: isOneOf(AGES.map(([name]) => name)),

@@ -18,6 +18,11 @@ export const JOB_STATUSES: readonly JobStatus[] = [
   'cancelled',
 ]
 
+/** What the list of jobs can be filtered by. A refused job is displayed as retrying. */
+export const STATE_FILTERS: readonly (JobStatus | 'refused')[] = JOB_STATUSES.flatMap((status) =>
+  status === 'retrying' ? [status, 'refused' as const] : status,
+)
+
 export function statusOf(job: Pick<JobResponse, 'state' | 'waiting'>): JobStatus {
   return job.state === 'pending' ? (job.waiting ?? 'due') : job.state
 }

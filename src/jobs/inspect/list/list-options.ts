@@ -229,5 +229,5 @@ export interface DeadListOptions extends Pick<ListOptions, 'limit' | 'cursor' | 
   within?: Duration | undefined
 }
 
-/** Why a pending job waits. Filters and counts distinguish `suspended` workflows from other `paused` jobs. */
-export type Waiting = PendingJob['waiting'] | 'suspended'
+/** Why a pending job waits. Filters and counts distinguish `suspended` workflows from other `paused` jobs. Filters also select `refused` jobs. */
+export type Waiting = PendingJob['waiting'] | 'suspended' | 'refused'

@@ -21,7 +21,7 @@ const BACKGROUND_NAMES = [
   /^(?:claim_(?!handles)\w+|poll_\w+|offer_slots|move_postponed|sequence_events)$/,
   // Maintenance.
   /^(?:prune_(?!schedules)\w+|trim_journal|expire_jobs|recover_runs|take_turns|take_follow_ups)$/,
-  /^(?:release_reruns|(?:check|release)_suspensions|notify_parents|wake_jobs|wake_again|continue_refused)$/,
+  /^(?:release_reruns|(?:check|release)_suspensions|notify_parents|wake_jobs|wake_again)$/,
 ]
 const QUOTED_NAME = /(?:U&)?"[^"]*"/g
 const shapesByText = new Map<string, readonly string[]>()

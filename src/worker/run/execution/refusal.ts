@@ -1,7 +1,15 @@
-import { afterRefusal } from '../../settle/outcome.ts'
+import { afterRefusal, isLastAttempt } from '../../settle/outcome.ts'
 import type { HandlerState } from '../handler/handler-state.ts'
 import type { HandlerEnd, RunInternals } from '../handler/internals.ts'
 import { ended, SETTLED } from './handler-end.ts'
+
+/**
+ * Any job of a batch may have caused a refusal. As a failure it halves the batch, until that job runs alone and is refused.
+ * A job without another attempt is refused at once, because it would be dead.
+ */
+export function mayRetryAlone(run: RunInternals): boolean {
+  return run.scope.sharesCall === true && !isLastAttempt(run)
+}
 
 /** Ends a refused run without waiting for its handler (ADR 77). Never rejects. */
 export async function stopRefusedRun(

@@ -35,7 +35,7 @@ export function checkFollowUpGroup(run: RunInternals, kind: JobKind, job: NewJob
     const rule = `queue ${queue} has limits.perGroup, which would not apply to this follow-up of kind ${describeValue(kind.name)}. Pass { group: run.group } to keep it in the job's group, or { group: null } for none.`
     throw asRefusal('missing-group', new InvalidOptionError('group', undefined, rule))
   }
-  // The code was right before an operator set the limit. A refusal would stop the queue until the next deploy.
+  // The code was right before an operator set the limit. A refusal would stop the queue until someone continues its jobs.
   run.services.warn(
     `a job of kind "${run.row.kind}" has a group, but its follow-up of kind "${kind.name}" has none, so the perGroup limits that were set for queue ${queue} do not apply to it.`,
     { code: 'missing-group', kind: run.row.kind, id: run.id },

@@ -7,7 +7,7 @@ import { queryState } from '../../store/use-query.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { capitalized } from '../../../../core/format/sentence.ts'
-import { JOB_STATUSES } from '../../format/states.ts'
+import { STATE_FILTERS } from '../../format/states.ts'
 import { AGES } from '../../format/parameters.ts'
 import { useDraft } from '../../store/use-draft.ts'
 import { activeFilters } from './job-filters.ts'
@@ -30,7 +30,7 @@ export function Filters({ filters, set }: FiltersProps): VNode {
   const hasField = ({ name }: ActiveFilter): boolean =>
     WITH_FIELD.has(name) || (seesPayloads && (name === 'group' || name === 'dedupKey'))
   const change = (part: Partial<JobFilters>): void => set({ ...filters, ...part, cursor: '' })
-  const states = [ANY, ...JOB_STATUSES.map((status) => [status, capitalized(status)] as const)]
+  const states = [ANY, ...STATE_FILTERS.map((status) => [status, capitalized(status)] as const)]
   const ages = [
     ANY,
     ...AGES.map(([name, text]) => [name, capitalized(text.replace('in the ', ''))] as const),

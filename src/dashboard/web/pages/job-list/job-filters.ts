@@ -1,7 +1,7 @@
 import type { JobErrorResponse } from '../../../api-types/jobs.ts'
 import type { JobsFilter } from '../../../api-types/requests.ts'
 import type { FullRoute, HiddenParams } from '../../store/route.ts'
-import { JOB_STATUSES } from '../../format/states.ts'
+import { STATE_FILTERS } from '../../format/states.ts'
 import { AGES } from '../../format/parameters.ts'
 import { fullTimeText } from '../../format/moment.ts'
 import { zone } from '../../store/settings.ts'
@@ -71,7 +71,7 @@ export function filtersToRoute(filters: JobFilters): {
 /** The filter as the API takes it. `now` is the server's time. */
 export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
   const age = AGES.find(([name]) => name === filters.created)?.[2]
-  const state = JOB_STATUSES.find((status) => status === filters.state)
+  const state = STATE_FILTERS.find((status) => status === filters.state)
   const { kind, queue, group, schedule, parent, dedupKey, search, error } = filters
   return {
     ...(state === undefined ? {} : { state: [state] }),

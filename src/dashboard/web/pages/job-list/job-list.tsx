@@ -63,7 +63,7 @@ export function JobList({ route }: PageProps): VNode {
 
   const isEmpty = data !== null && rows.items.length === 0
   const statuses = isAll
-    ? JOB_STATUSES.filter((status) => status === filters.state)
+    ? JOB_STATUSES.filter((status) => status === filters.state.replace('refused', 'retrying'))
     : chosen.map(statusOf)
   const showsFilter = data !== null && !jobs.isStale && !hasDroppedFilters(route)
   const selectMatching =

@@ -119,7 +119,7 @@ export function JobRows({ jobs, isLoading, isStale, gone, selected, select }: Jo
 
 function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobRowResponse): VNode | null {
   if (state === 'pending') {
-    if (dueAt === null && waiting === 'retrying') return <>waiting for corrected code</>
+    if (dueAt === null && waiting === 'retrying') return <>refused</>
     if (dueAt === null) return waiting === 'suspended' ? null : <>waiting for its turn</>
     return waiting === 'due' ? (
       <>

@@ -145,6 +145,8 @@ function remedyOf(job: Job, reason: ReasonResponse, now: string): Remedy | null 
   if (reason.limit !== undefined) return null
   if (reason.code === 'not-due')
     return { label: 'Run now', run: () => setTime(job, { at: now, dueAt: job.dueAt }) }
+  if (reason.code === 'refused')
+    return { label: 'Continue', run: () => setTime(job, { at: now, dueAt: job.dueAt }) }
   if (reason.code === 'behind') return { label: 'Run first', run: () => runFirst(job) }
   if (reason.code === 'key-halted' && other !== null) {
     return { label: 'Skip the dead message', run: () => skipMessage(job.kind, other) }

@@ -12,7 +12,7 @@ const TEXTS: Readonly<Record<WaitReason, readonly [text: string, title?: string]
   limit: ['behind a limit'],
   turn: ['next in line', 'They start when a worker has a free slot'],
   retrying: ['retrying', 'They are due later, after a failed run'],
-  refused: ['refused', 'They wait for corrected code'],
+  refused: ['refused', 'They wait until someone continues them'],
   scheduled: ['scheduled', 'They were enqueued for a later time'],
   key: ['waiting for a key', 'They start after the earlier jobs or messages with their key'],
   paused: ['paused by a handler', 'Their run called run.pause, or threw RateLimited'],
