@@ -107,7 +107,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Jobs of {{ $labels.kind }} wait for corrected code'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Jobs of {{ $labels.kind }} are refused, and wait until someone continues them'
       - alert: MillracePatchMissing
         expr: millrace_findings{rule="patch-missing"}
         for: 5m

@@ -120,7 +120,7 @@ function progressText(progress: Progress | null): string | null {
 
 const LAST_INSTANT = 8.64e15
 
-/** The record has the last possible time while the job waits for another one of its key, a signal, a child or corrected code. */
+/** The record has the last possible time while the job waits for another one of its key, a signal, a child, or because it is refused. */
 function dueText(
   { dueAt, suspended, waiting }: Pick<PendingJob, 'dueAt' | 'suspended' | 'waiting'>,
   prefix = '',

@@ -16,7 +16,7 @@ export function createReadWaits(runner: () => Runner): ReadWaits {
 // Like `job_stats`, each part stops at the limit.
 //
 // - `stopped` counts the due jobs of the groups that are paused or on hold. A group that is both counts as paused.
-// - `timeless` counts the jobs without a due time, which wait for their key or for corrected code.
+// - `timeless` counts the jobs without a due time, which wait for their key or are refused.
 // - `expired` has the jobs that no worker has marked as dead yet.
 export const jobWaits: Statement<{ now: string }, Wait> = statement(
   'job_waits',
