@@ -5,6 +5,7 @@ import { testMill } from '../../src/testing/index.ts'
 import { poolOfFile } from '../support/file-database.ts'
 import { manualSetup } from '../support/mill.ts'
 import { slowUnless } from '../support/tags.ts'
+import { continueRefused } from '../support/refused-jobs.ts'
 
 const REFUSED = "Refused 'missing-group'"
 const input = typed<number>()
@@ -101,6 +102,7 @@ describe('a follow-up', () => {
     const { id } = await bench.mill.enqueue(limited)
     await expect(bench.drain(limited, caught)).rejects.toThrow(REFUSED)
     expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
+    await continueRefused(bench.mill)
     await bench.drain(limited, (run) => run.enqueue(page, 1, { group }))
     expect(bench.groups).toEqual([expected])
   })

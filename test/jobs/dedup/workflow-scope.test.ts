@@ -6,6 +6,7 @@ import { yieldToStarted } from '../../../src/worker/run/services/added-scope.ts'
 import { poolOfFile } from '../../support/file-database.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
+import { continueRefused } from '../../support/refused-jobs.ts'
 import { statementSetup } from '../../support/statement-setup.ts'
 import { slowUnless } from '../../support/tags.ts'
 import { addJob, publish } from '../add-job/calls.ts'
@@ -29,9 +30,10 @@ function createShop() {
 
 type Shop = ReturnType<typeof createShop>
 
-/** A new worker that starts later, does all that it can, and stops. */
+/** The refused jobs are continued, and a new worker does all that it can, and stops. */
 async function deploy(t: ManualSetup, shop: Shop, kind: JobKind, afterMs = MINUTE): Promise<void> {
   t.clock.leap(afterMs)
+  await continueRefused(t.mill)
   await t.mill.worker().use(shop.handlersOf(kind)).run({ until: 'idle' })
 }
 

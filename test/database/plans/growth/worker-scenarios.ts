@@ -41,15 +41,15 @@ export const WORKER_SCENARIOS: Scenarios = {
     await advance(30_000)
   },
 
-  async 'a job that lacks a default, is refused, and continues after a deploy'(context) {
-    const { mill, until, advance, drained } = context
+  async 'a job that lacks a default, is refused, and is continued'(context) {
+    const { mill, until, drained } = context
     const withDefault = defineJob('plain', { input: z.object({ n: z.number().default(1) }) })
     const { id } = await mill.enqueue(defineJob('plain', { input: typed<object>() }), {})
     const old = mill.worker().handle(withDefault, (_, run) => run.pause({ for: Date.UTC(2030, 0) }))
     await old.start()
-    await until(async () => (await mill.jobs.count({ id, waiting: 'retrying' })).value === 1)
+    await until(async () => (await mill.jobs.count({ id, waiting: 'refused' })).value === 1)
     await old.stop()
-    await advance(1_000)
+    await mill.jobs.reschedule(id, { delay: 0 })
     await mill.worker().handle(withDefault, noop).start()
     await drained()
   },
