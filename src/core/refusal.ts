@@ -18,7 +18,6 @@ export type RefusalCode =
   | 'missing-settled'
   | 'same-id'
   | 'timestamp-as-duration'
-  | 'transformed-twice'
   | 'unnamed-follow-up'
   | 'unstorable-value'
 

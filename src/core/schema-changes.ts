@@ -5,7 +5,7 @@ import type { Schema, SchemaResult } from './schema.ts'
 
 // Standard Schema describes neither defaults nor transforms. Both show only in what a schema returns.
 
-export type Path = readonly (string | number)[]
+type Path = readonly (string | number)[]
 
 /** A field whose value in a schema's output differs from that in its input. */
 export interface Change {

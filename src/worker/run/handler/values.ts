@@ -19,7 +19,7 @@ export function inputOf(row: ClaimedRow, kind: JobKind): unknown {
   const definition = definitionOf(kind)
   const stored = row.decoded === undefined ? decodePayload(row) : row.decoded
   const parsed = inputFrom(definition, stored)
-  if (mayChangeValues(definition.input)) row.input = { stored, parsed }
+  if (mayChangeValues(definition.input)) row.input = { stored }
   return parsed
 }
 
