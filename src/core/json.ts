@@ -147,6 +147,17 @@ export const refuseCollections: PartCheck = (part, path) => {
   throw asRefusal('unstorable-value', new UnencodableError(path(), reasonFor(part)))
 }
 
+/** Whether the value can be stored unchanged, and contains no instance of a class. */
+export function isPlainJson(value: unknown, depth = 1): boolean {
+  if (!isObject(value)) return problemIn(value, undefined) === undefined
+  if (depth > MAX_DEPTH) return false
+  if (Array.isArray(value)) return value.every((item) => isPlainJson(item, depth + 1))
+  return (
+    isPlain(value) &&
+    Object.values(value).every((field) => field === undefined || isPlainJson(field, depth + 1))
+  )
+}
+
 /** Whether the value needs none of the checks of `stringifyParts`, which is several times slower. */
 function isOrdinary(value: unknown, depth: number): boolean {
   if (!isObject(value)) return typeof value !== 'bigint'

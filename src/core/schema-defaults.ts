@@ -1,4 +1,4 @@
-import { decodeJson } from './json.ts'
+import { decodeJson, isPlainJson } from './json.ts'
 import { isRecord } from './objects.ts'
 import {
   findChanges,
@@ -13,6 +13,7 @@ import {
 } from './schema-changes.ts'
 import type { Change, Trial, Trials } from './schema-changes.ts'
 import type { Schema } from './schema.ts'
+import { fits } from './text.ts'
 
 // Each reader parses a stored value again, so a default such as a UUID or the current time would change in every run.
 // Defaults are therefore stored with the value (ADR 81).
@@ -55,23 +56,29 @@ function* findDefaults<Text extends string | null>(
 }
 
 /**
- * `withDefaults` for the result of a step. The step has had its effect, so neither an invalid result nor an
- * asynchronous schema may hold up its record.
+ * `withDefaults` for the result of a step. The step has had its effect, so neither an invalid result, an
+ * asynchronous schema nor the size of the defaults may hold up its record.
  */
-export function withDefaultsAtOnce(schema: Schema | undefined, text: string | null): string | null {
+export function withDefaultsAtOnce(
+  schema: Schema | undefined,
+  text: string | null,
+  maxBytes: number,
+): string | null {
   if (!mayChangeValues(schema)) return text
   const result = tryValidate(schema, text === null ? undefined : decodeJson(text))
   if (result === undefined || result.issues !== undefined) return text
-  return runTrials(schema, findDefaults(text, result.value))
+  const filled = runTrials(schema, findDefaults(text, result.value))
+  return filled !== null && fits(filled, maxBytes) ? filled : text
 }
 
 export function hasAddedFields(input: unknown, output: unknown): boolean {
   return findChanges(input, output).some(isAdded)
 }
 
-// Some defaults also replace null.
-function isAdded({ before }: Change): boolean {
-  return before === undefined || before === null
+// Some defaults also replace null. Only plain JSON counts, because `readBack` cannot compare the hidden state of an
+// instance, such as a Temporal value.
+function isAdded({ before, after }: Change): boolean {
+  return (before === undefined || before === null) && isPlainJson(after)
 }
 
 function* fill<Text>(parsed: Parsed, unchanged: Text): Trials<Text | string> {
@@ -95,9 +102,9 @@ function* fill<Text>(parsed: Parsed, unchanged: Text): Trials<Text | string> {
 
 function leavesOf(field: Change): readonly Change[] {
   const { path, after } = field
-  // An object with a cycle has no JSON form.
-  const isNested = isRecord(after) && !('toJSON' in after) && tryStringify(after) !== undefined
-  const entries = isNested ? Object.entries(after).filter(([, value]) => value !== undefined) : []
+  const entries = isRecord(after)
+    ? Object.entries(after).filter(([, value]) => value !== undefined)
+    : []
   if (entries.length === 0) return [field]
   return entries.flatMap(([key, value]) =>
     leavesOf({ ...field, path: [...path, key], after: value }),

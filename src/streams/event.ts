@@ -65,8 +65,15 @@ export function prepareEvent(
   }
   const checked = validatePassed(schema, name, { value: event.data, text: data })
   const filled = withDefaults(schema, data, checked)
-  if (filled instanceof Promise) return filled.then((text) => ({ ...row, data: text }))
-  return filled === data ? row : { ...row, data: filled }
+  if (filled instanceof Promise) return filled.then((text) => withFilledData(row, text, context))
+  return withFilledData(row, filled, context)
+}
+
+function withFilledData(row: EventRow, data: string, { maxPayload }: EventContext): EventRow {
+  if (data === row.data) return row
+  if (fits(data, maxPayload)) return { ...row, data }
+  const what = `the data of an event of "${row.stream}" with its defaults`
+  throw new PayloadTooLargeError(what, byteLength(data), maxPayload)
 }
 
 /** Checks the options of `publish`, and joins them with the data. */

@@ -70,8 +70,8 @@ test.each<[string, Schema, unknown, unknown]>([
     { key: KEY },
   ],
   [
-    'a Date that is read from a string',
-    z.object({ at: z.coerce.date().default(now) }),
+    'a time as a string',
+    z.object({ at: z.iso.datetime().default(() => now().toISOString()) }),
     {},
     { at: expect.any(String) },
   ],
@@ -124,8 +124,35 @@ test.each<[string, Schema, unknown, unknown]>([
   expect(read).toEqual(output)
 })
 
-test('a generated Date that cannot be stored does not keep another default from being stored', async () => {
-  const { stored } = await store(z.object({ at: z.date().default(now), key }), {})
+const trialEnd = z.iso
+  .date()
+  .default('2040-03-01')
+  .transform((start) => Temporal.PlainDate.from(start).add({ days: 14 }))
+
+class Price {
+  readonly #cents: number
+  constructor({ euros }: { euros: number }) {
+    this.#cents = euros * 100
+  }
+  toString(): string {
+    return `${this.#cents} cents`
+  }
+}
+
+test.each<[string, z.ZodType]>([
+  ['a Date', z.date().default(now)],
+  ['a coerced Date', z.coerce.date().default(now)],
+  ['a Temporal value', trialEnd],
+  ['a nested Temporal value', z.array(z.object({ trialEnd })).prefault([{}])],
+  [
+    'an instance with private fields',
+    z
+      .object({ euros: z.number().default(0) })
+      .default({ euros: 5 })
+      .transform((price) => new Price(price)),
+  ],
+])('a default that is %s is not stored, but the one beside it is', async (_title, value) => {
+  const { stored } = await store(z.object({ value, key }), {})
   expect(stored).toEqual({ key: KEY })
 })
 

@@ -27,6 +27,16 @@ export function encodeInput(definition: Target, input: unknown, context: InputCo
   throw new PayloadTooLargeError(`the input of "${definition.name}"`, byteLength(text), maxBytes)
 }
 
+/** Returns the text of `withDefaults`. Throws `PayloadTooLargeError`. */
+export function checkFilled({ name }: Target, text: string, { maxPayload }: InputContext): string {
+  if (fits(text, maxPayload)) return text
+  throw new PayloadTooLargeError(
+    `the input of "${name}" with its defaults`,
+    byteLength(text),
+    maxPayload,
+  )
+}
+
 /**
  * What the schema returns for an input: a promise only if the schema is asynchronous. Throws, or
  * rejects with, `InvalidInputError`.

@@ -1,5 +1,6 @@
 import { stringifyJson } from '../../../core/json.ts'
 import { hasAddedFields, withDefaults } from '../../../core/schema-defaults.ts'
+import { fits } from '../../../core/text.ts'
 import { createBatcher } from '../../../database/connections/batcher.ts'
 import { isOutage, withRetries } from '../../../database/connections/with-retries.ts'
 import { statement } from '../../../database/statement.ts'
@@ -49,7 +50,12 @@ filled as (
 select job_id from held`,
   )
 
-export function createDefaultsWriter({ worker, executor, clock }: WorkerEnv): SaveDefaults {
+export function createDefaultsWriter({
+  worker,
+  executor,
+  clock,
+  maxPayload,
+}: WorkerEnv): SaveDefaults {
   const lane = executor.lane('carry')
   const inputs = createBatcher<FilledInput, boolean>({
     async flush(batch) {
@@ -67,8 +73,9 @@ export function createDefaultsWriter({ worker, executor, clock }: WorkerEnv): Sa
     const { job_id: id, run } = row
     const before = stringifyJson(row.input?.stored)
     const after = await withDefaults(definitionOf(kind).input, before, parsing)
-    if (after !== before && !(await inputs.add({ id, run, before, after })))
-      throw new LeaseLostError(id, run)
+    // The job is stored already, so it runs also if its defaults are too large to store.
+    if (after === before || !fits(after, maxPayload)) return parsing
+    if (!(await inputs.add({ id, run, before, after }))) throw new LeaseLostError(id, run)
     return parsing
   }
 
