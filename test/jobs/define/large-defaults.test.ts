@@ -67,5 +67,7 @@ test('a stored job and a finished step get their defaults, also if those are too
   const job = await mill.jobs.get(id)
   expect(seen).toEqual([TERMS, TERMS])
   expect([job?.state, job?.input]).toEqual(['completed', {}])
-  expect(JSON.stringify(await mill.jobs.steps(id))).not.toContain(TERMS)
+  expect(await Array.fromAsync(mill.jobs.steps(id))).toEqual([
+    expect.objectContaining({ value: {} }),
+  ])
 })
