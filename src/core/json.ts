@@ -147,9 +147,10 @@ export const refuseCollections: PartCheck = (part, path) => {
   throw asRefusal('unstorable-value', new UnencodableError(path(), reasonFor(part)))
 }
 
-/** Whether the value can be stored unchanged, and contains no instance of a class. */
+/** Whether the value has JSON, and contains no instance of a class except `Date`. */
 export function isPlainJson(value: unknown, depth = 1): boolean {
   if (!isObject(value)) return problemIn(value, undefined) === undefined
+  if (tagOf(value) === 'Date') return true
   if (depth > MAX_DEPTH) return false
   if (Array.isArray(value)) return value.every((item) => isPlainJson(item, depth + 1))
   return (

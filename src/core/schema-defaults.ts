@@ -76,7 +76,7 @@ export function hasAddedFields(input: unknown, output: unknown): boolean {
 }
 
 // Some defaults also replace null. Only plain JSON counts, because `readBack` cannot compare the hidden state of an
-// instance, such as a Temporal value.
+// instance, such as a Temporal value. A `Date` is the exception: it is compared by its time.
 function isAdded({ before, after }: Change): boolean {
   return (before === undefined || before === null) && isPlainJson(after)
 }

@@ -141,7 +141,6 @@ class Price {
 
 test.each<[string, z.ZodType]>([
   ['a Date', z.date().default(now)],
-  ['a coerced Date', z.coerce.date().default(now)],
   ['a Temporal value', trialEnd],
   ['a nested Temporal value', z.array(z.object({ trialEnd })).prefault([{}])],
   [
@@ -154,6 +153,12 @@ test.each<[string, z.ZodType]>([
 ])('a default that is %s is not stored, but the one beside it is', async (_title, value) => {
   const { stored } = await store(z.object({ value, key }), {})
   expect(stored).toEqual({ key: KEY })
+})
+
+test('a Date that the schema reads back from its text is stored', async () => {
+  const at = new Date('2030-01-01T00:00:00.000Z')
+  const { stored } = await store(z.object({ at: z.coerce.date().default(() => at) }), {})
+  expect(stored).toEqual({ at: at.toISOString() })
 })
 
 test('text that encoding would change stays as it is', () => {
