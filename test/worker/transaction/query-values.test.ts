@@ -1,6 +1,6 @@
-import { Pool, TypeOverrides } from 'pg'
+import { Client, Pool, TypeOverrides } from 'pg'
 import postgres from 'postgres'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { defineHandlers, defineJob, jsonOf, open } from '../../../src/index.ts'
 import type { Database, Mill, MillTransaction } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
@@ -77,19 +77,46 @@ async function openOn(database: Database): Promise<Mill> {
   return open(database, { schema: await freshSchema(), migrate: 'auto', logger: false })
 }
 
-async function connect(driver: (typeof DRIVERS)[number]) {
+type Send = (text: string, values?: readonly unknown[]) => Promise<readonly Row[]>
+type Row = Readonly<Record<string, unknown>>
+
+const SENDERS = [
+  'node-postgres',
+  'postgres.js',
+  'postgres.js with infer',
+  'postgres.js 3',
+  'embedded',
+] as const
+
+/** A client, and one session of its driver. */
+async function connect(
+  driver: (typeof SENDERS)[number],
+): Promise<{ mill: Mill; send: Send; end: () => Promise<void> }> {
   if (driver === 'embedded') {
     const pglite = await startMigratedPglite()
-    const query = async (text: string) => (await pglite.query(text)).rows
-    const mill = await open(pglite, { migrate: 'auto', logger: false })
-    return { mill, query, end: () => pglite.close() }
+    const send: Send = async (text, values = []) =>
+      (await pglite.query<Row>(text, [...values])).rows
+    return { mill: await open(pglite, { logger: false }), send, end: () => pglite.close() }
   }
   const url = await databaseOfFile()
-  if (driver === 'node-postgres')
-    return { mill: await openOn(url), query: (text: string) => runSql(url, text), end() {} }
-  const sql = postgres(url)
-  const query = async (text: string) => [...(await sql.unsafe(text))]
-  return { mill: await openOn(sql), query, end: () => sql.end() }
+  if (driver === 'node-postgres') {
+    const client = new Client(url)
+    await client.connect()
+    const send: Send = async (text, values = []) =>
+      (await client.query<Row>(text, [...values])).rows
+    return { mill: await openOn(url), send, end: () => client.end() }
+  }
+  const sql =
+    driver === 'postgres.js 3'
+      ? (await postgres3())(url, { max: 1 })
+      : postgres(url, { max: 1, infer: driver === 'postgres.js with infer' })
+  return { mill: await openOn(sql), send: sendOn(sql), end: () => sql.end() }
+}
+
+function sendOn(sql: {
+  unsafe(text: string, values: unknown[]): PromiseLike<Iterable<Row>>
+}): Send {
+  return async (text, values = []) => [...(await sql.unsafe(text, [...values]))]
 }
 
 describe.each(DRIVERS)('tx.query on %s', (driver) => {
@@ -100,7 +127,7 @@ describe.each(DRIVERS)('tx.query on %s', (driver) => {
   test(`returns the same values as the other drivers for ${EQUAL.length} column types`, async () => {
     const row = await rowOf(client.mill, selectAll(EQUAL))
     expect(row).toEqual(Object.fromEntries(EQUAL.map(([type, , value]) => [type, value])))
-    expect([row]).toEqual(await client.query(selectAll(EQUAL)))
+    expect([row]).toEqual(await client.send(selectAll(EQUAL)))
   })
 
   test('returns the values of its own driver where the drivers differ', async () => {
@@ -109,7 +136,7 @@ describe.each(DRIVERS)('tx.query on %s', (driver) => {
     expect(row).toEqual(
       Object.fromEntries(DIFFERENT.map(([type, , ...values]) => [type, values[index]])),
     )
-    expect([row]).toEqual(await client.query(selectAll(DIFFERENT)))
+    expect([row]).toEqual(await client.send(selectAll(DIFFERENT)))
   })
 
   test('finds a row by each value that it returned, also by a timestamp with microseconds', async () => {
@@ -142,6 +169,139 @@ describe.each(DRIVERS)('tx.query on %s', (driver) => {
       list: [1, null],
     })
   })
+})
+
+const TIMES = ['timestamptz', 'timestamp', 'date'] as const
+// The day differs between the zones.
+const NIGHT = '2027-03-01 02:00:00.123456'
+
+/** Reads a time of each type, and sends it as each type. Returns what the server has received. */
+async function convertTimes(send: Send, hasArrays: boolean): Promise<Record<string, string>> {
+  const received: Record<string, string> = {}
+  for (const from of TIMES) {
+    const [{ at } = {}] = await send(`select '${NIGHT}'::${from} as at`)
+    for (const to of TIMES) {
+      const text = `select $1::${to}::text as one, ($2::${to}[])[1]::text as element`
+      const [row] = await send(text, [at, hasArrays ? [at] : null])
+      received[`${from} as ${to}`] = String(row?.['one'])
+      if (hasArrays) received[`${from} as ${to} in an array`] = String(row?.['element'])
+    }
+    const [row] = await send(`select $1::${from}::text as at`, [new Date('2027-03-01T02:00Z')])
+    received[`a new Date as ${from}`] = String(row?.['at'])
+  }
+  return received
+}
+
+for (const driver of SENDERS) {
+  describe(`parameters of tx.query on ${driver}`, slowUnless(driver !== 'postgres.js 3'), () => {
+    let client: Awaited<ReturnType<typeof connect>>
+    beforeAll(async () => void (client = await connect(driver)))
+    afterAll(() => client.mill.close().then(client.end))
+
+    async function inZones<T>(
+      [own, server]: readonly [string, string],
+      fn: (send: Send) => Promise<T>,
+    ) {
+      vi.stubEnv('TZ', own)
+      onTestFinished(() => void vi.unstubAllEnvs())
+      await client.send(`set timezone = '${server}'`)
+      return inTransaction(client.mill, async (tx) => {
+        await tx.query(`set local timezone = '${server}'`)
+        return fn(async (text, values) => (await tx.query<Row>(text, values)).rows)
+      })
+    }
+
+    for (const zones of [
+      ['America/New_York', 'Asia/Kolkata'],
+      ['Asia/Kolkata', 'UTC'],
+      ['UTC', 'America/New_York'],
+    ] as const) {
+      const where = `with the process in ${zones[0]} and the server in ${zones[1]}`
+      const options = slowUnless(zones[0] === 'America/New_York')
+
+      test(
+        `${where}, a Date is sent as the driver sends it, plus its microseconds`,
+        options,
+        async () => {
+          // Version 3 cannot send a plain array of dates.
+          const hasArrays = driver !== 'postgres.js 3'
+          const received = await inZones(zones, (send) => convertTimes(send, hasArrays))
+          const expected = await convertTimes(client.send, hasArrays)
+          for (const [name, text] of Object.entries(expected)) {
+            const [from, , to] = name.split(' ')
+            // Without a zone on either side the wall time stays, although some drivers shift it.
+            const [kept] =
+              (from === 'timestamp' || from === 'date') && to !== 'timestamptz'
+                ? await client.send(`select '${NIGHT}'::${from}::${to}::text as at`)
+                : []
+            expected[name] = String(kept?.['at'] ?? text.replace('.123', '.123456'))
+          }
+          expect(received).toEqual(expected)
+        },
+      )
+
+      test(`${where}, a returned Date finds its row`, options, async () => {
+        // New York skips the first time, and has the second twice.
+        const times = [
+          '2027-03-14 02:30:00.0001',
+          '2027-11-07 06:30:00Z',
+          NIGHT,
+          '0001-01-01',
+          '9999-12-31 23:59:59.999999',
+          '12027-01-01',
+        ]
+        const missed = await inZones(zones, async (send) => {
+          const names = []
+          for (const column of TIMES.flatMap((type) => times.map((time) => `'${time}'::${type}`))) {
+            const [{ at, list } = {}] = await send(
+              `select ${column} as at, array[${column}] as list`,
+            )
+            if (Number.isNaN(Number(at))) continue
+            const text = `select 1 where ${column} = $1 and ${column} = any($2)`
+            if ((await send(text, [at, list])).length === 0) names.push(column)
+          }
+          return names
+        })
+        expect(missed).toEqual([])
+      })
+    }
+  })
+}
+
+test('with infer, postgres.js takes the type of a parameter from its value', async () => {
+  const sql = postgres(await databaseOfFile(), { infer: true })
+  onTestFinished(() => sql.end())
+  await using mill = await openOn(sql)
+  const text = `select $1 as flag, $2 as big, $3 as flags, date_trunc('day', $4) as day`
+  const values = [true, 2n ** 60n, [false], AT_UTC]
+  const rows = await inTransaction(mill, async (tx) => (await tx.query(text, values)).rows)
+  expect(rows).toEqual(await sendOn(sql)(text, values))
+  expect(rows).toMatchObject([{ flag: true, flags: [false] }])
+})
+
+test('the types by name and the domains of postgres.js apply before it has run a statement', async () => {
+  const url = await databaseOfFile()
+  onTestFinished(async () => void (await runSql(url, 'drop schema shop cascade')))
+  await runSql(url, 'create schema shop')
+  await runSql(url, 'create domain shop.quantity as int4')
+  const cents = {
+    to: 'shop.cents',
+    from: ['shop.cents'],
+    parse: (text: string) => Number(text.slice(1, -1)),
+    serialize: (amount: number) => `(${amount})`,
+  }
+  const sql = postgres(url, { types: { cents } })
+  onTestFinished(() => sql.end())
+  await using mill = await openOn(sql)
+  await expect(rowOf(mill, 'select 1')).rejects.toThrow(/shop\.cents.*no such type/)
+
+  await runSql(url, 'create type shop.cents as (amount int4)')
+  const text =
+    'select $1::shop.cents as one, $2::shop.cents[] as list, $3::shop.quantity[] as quantities'
+  const values = [500, [1, 2], [3]]
+  const rows = await inTransaction(mill, async (tx) => (await tx.query(text, values)).rows)
+  expect(rows).toEqual([{ one: 500, list: [1, 2], quantities: [3] }])
+  expect(rows).toEqual(await sendOn(sql)(text, values))
 })
 
 test('a timestamp in the result of a step finds its row in a later run', async () => {
