@@ -113,10 +113,9 @@ async function connect(
   return { mill: await openOn(sql), send: sendOn(sql), end: () => sql.end() }
 }
 
-function sendOn(sql: {
-  unsafe(text: string, values: unknown[]): PromiseLike<Iterable<Row>>
-}): Send {
-  return async (text, values = []) => [...(await sql.unsafe(text, [...values]))]
+// The types of postgres.js accept no unknown values.
+function sendOn(sql: Pick<postgres.Sql, 'unsafe'>): Send {
+  return async (text, values = []) => [...(await Reflect.apply(sql.unsafe, sql, [text, values]))]
 }
 
 describe.each(DRIVERS)('tx.query on %s', (driver) => {
@@ -152,6 +151,15 @@ describe.each(DRIVERS)('tx.query on %s', (driver) => {
       return types
     })
     expect(missed).toEqual([])
+  })
+
+  test('sends a returned Date to a domain', async () => {
+    const rows = await inTransaction(client.mill, async (tx) => {
+      const [row] = (await tx.query(`select '${AT}Z'::timestamptz as at`)).rows
+      // The built-in domain has two digits.
+      return (await tx.query('select $1::information_schema.time_stamp as at', [row?.['at']])).rows
+    })
+    expect(rows).toEqual([{ at: new Date('2027-01-05T09:00:00.12Z') }])
   })
 
   test('sends a changed or new Date as it is, and a string of JSON once', async () => {
@@ -234,7 +242,7 @@ for (const driver of SENDERS) {
               (from === 'timestamp' || from === 'date') && to !== 'timestamptz'
                 ? await client.send(`select '${NIGHT}'::${from}::${to}::text as at`)
                 : []
-            expected[name] = String(kept?.['at'] ?? text.replace('.123', '.123456'))
+            expected[name] = kept ? String(kept['at']) : text.replace('.123', '.123456')
           }
           expect(received).toEqual(expected)
         },
