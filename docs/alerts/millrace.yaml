@@ -125,6 +125,11 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}Jobs of {{ $labels.kind }} have died'
+      - alert: MillraceErrorAfterTransaction
+        expr: millrace_findings{rule="error-after-transaction"}
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Jobs of {{ $labels.kind }} had an error after their transaction'
       - alert: MillraceWorkersLost
         expr: millrace_findings{rule="runs-lost"}
         labels: { severity: ticket }

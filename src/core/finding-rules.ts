@@ -63,6 +63,7 @@ export const RULES = {
   'keeps-failing': { code: 'runs-fail', subject: 'kind', label: 'Failing', jobs: ['failed', 'retrying'] },
   'schedule-failed': { code: 'runs-fail', subject: 'schedule', label: 'Jobs died', jobs: ['dead'], glyph: 'dead' },
   'jobs-died': { code: 'runs-fail', subject: 'kind', label: 'Jobs died', jobs: ['dead'], glyph: 'dead' },
+  'error-after-transaction': { code: 'runs-fail', subject: 'kind', label: 'Failing', jobs: [] },
   'schedule-late': { code: 'schedule-late', subject: 'schedule', glyph: 'scheduled' },
   'schedule-blocked': { code: 'schedule-late', subject: 'schedule', symptom: 'long-run', label: 'Long run', jobs: ['running'], glyph: 'scheduled' },
   'keys-halted': { code: 'keys-halted', subject: 'outbox', label: 'Keys halted', jobs: ['dead'], glyph: 'paused' },

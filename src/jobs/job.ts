@@ -73,6 +73,8 @@ export type JournalEntry =
       readonly outcome: 'completed' | 'released'
       /** What the handler threw when a shutdown aborted it. Not named `error`, which marks a failure. */
       readonly interruption?: RecordedError
+      /** The error that ended the run after `run.transaction` had completed the job. */
+      readonly errorAfterTransaction?: RecordedError
     })
   | (RunEntry & { readonly outcome: 'paused'; readonly dueAt: Date })
   | (RunEntry & {

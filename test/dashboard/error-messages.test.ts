@@ -35,6 +35,7 @@ async function failEverywhere(mill: Mill): Promise<readonly string[]> {
   const dead = defineJob('dead', { ...once, whenDead: hook })
   const [stepped, parent] = [defineJob('stepped', once), defineJob('parent', once)]
   const scheduled = defineJob('scheduled', once)
+  const committed = defineJob('committed')
   const halted = defineOutbox('halted', {
     message: typed(),
     key: () => 'a',
@@ -56,6 +57,7 @@ async function failEverywhere(mill: Mill): Promise<readonly string[]> {
     .handle(dead, fail)
     .handle(hook, fail)
     .handle(scheduled, fail)
+    .handle(committed, (_input, run) => run.transaction(async () => undefined).then(fail))
     .handle(stepped, (_input, run) => run.step('save', fail))
     .handle(parent, (_input, run) => run.call(stepped, undefined, { name: 'save' }))
     .deliver(halted, fail)
@@ -71,6 +73,7 @@ async function failEverywhere(mill: Mill): Promise<readonly string[]> {
   }
   await mill.enqueue(dead)
   await mill.enqueue(parent)
+  const { id: committedId } = await mill.enqueue(committed)
   await mill.send(halted, 1)
   await mill.send(lagging, 1)
   await mill.schedule('nightly', { kind: scheduled, cron: '0 3 * * *' })
@@ -80,6 +83,7 @@ async function failEverywhere(mill: Mill): Promise<readonly string[]> {
   await expect(mill.consume(orders, { as: 'mailer' }, fail)).rejects.toThrow(MARKER)
   await worker.start()
   await until(async () => (await mill.jobs.count({ state: 'dead' })).value === 7)
+  await until(async () => 'errorAfterTransaction' in Object(await mill.jobs.get(committedId)))
   const all = async () => (await mill.jobs.list({}).page()).items
   await until(async () => (await all()).every(({ run, state }) => run > 0 && state !== 'running'))
   return (await all()).map(({ id }) => id)
@@ -127,6 +131,7 @@ test('no route shows a part of a message to a viewer who may not see payloads', 
     'waits for corrected code: ',
     'on hold. Last error: ',
     '(unstorable-value). Last error: ',
+    'is not retried. Last error: ',
     '"frame":"at ',
   ]) {
     expect(

@@ -51,6 +51,7 @@ export function facts(
     outages: [],
     refusedKinds: [],
     missingPatches: [],
+    errorsAfterTransaction: [],
     failingJobs: [],
     keyBlockers: [],
     blocked: [],

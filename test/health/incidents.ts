@@ -319,6 +319,21 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     alert: 'JobsDied',
     page: 'failures',
   },
+  'error-after-transaction': {
+    minutes: 24 * 60 - 3,
+    async cause({ mill }) {
+      await mill.enqueue(task)
+      await mill.drain(
+        defineHandlers({ allow: ['error-after-transaction'] }).handle(task, (_input, run) =>
+          run.transaction(async () => undefined).then(giveUp),
+        ),
+      )
+      mill.advance('1437m')
+    },
+    shows: 'no account',
+    alert: 'ErrorAfterTransaction',
+    page: 'jobs',
+  },
   'schedule-late': {
     minutes: 70,
     async cause({ mill }) {

@@ -151,10 +151,12 @@ function stateDetails(job: JobRecord): readonly Detail[] {
         ...errorDetails('last error', job.lastError?.message),
       ]
     case 'completed':
-      // The note says why a result is not stored.
-      return job.resultNotStored === undefined
-        ? [...endDetails(job), ['result', storedText(job.result)]]
-        : endDetails(job)
+      return [
+        ...endDetails(job),
+        // The note says why a result is not stored.
+        ['result', job.resultNotStored === undefined ? storedText(job.result) : null],
+        ...errorDetails('error after transaction', job.errorAfterTransaction?.message),
+      ]
     case 'dead':
       return [
         ...endDetails(job),
@@ -192,7 +194,9 @@ function endDetails(job: Extract<JobRecord, { readonly finishedAt: Date }>): rea
 }
 
 function detailsText(entry: JournalEntry): string | null {
-  const error = 'error' in entry ? entry.error?.message : undefined
+  const late = entry.outcome === 'completed' ? entry.errorAfterTransaction : undefined
+  const error =
+    'error' in entry ? entry.error?.message : late && `after its transaction: ${late.message}`
   const by = 'by' in entry && entry.by !== null ? `by ${entry.by}` : undefined
   const thrown = 'interruption' in entry ? entry.interruption?.message : undefined
   const interruption =

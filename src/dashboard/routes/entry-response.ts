@@ -44,6 +44,7 @@ export function toEntryResponse(
 
 export function errorOfEntry(entry: JournalEntry): RecordedError | null {
   if ('error' in entry) return entry.error
+  if (entry.outcome === 'completed') return entry.errorAfterTransaction ?? null
   return ('interruption' in entry ? entry.interruption : null) ?? null
 }
 

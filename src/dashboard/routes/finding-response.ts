@@ -102,6 +102,7 @@ function pagesOf(finding: Finding): Pages {
     'provider-down': [page('queues'), job],
     'schedule-failed': [page('schedules'), job],
     'jobs-died': [failures('1d'), jobs({ state: 'dead', ended })],
+    'error-after-transaction': [job],
     'schedule-late': [page('schedules')],
     'schedule-blocked': [job, page('schedules')],
     'keys-halted': [page('outboxes')],

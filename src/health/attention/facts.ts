@@ -96,6 +96,7 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly outages: readonly OutageRow[]
   readonly refusedKinds: readonly failures.RefusedKindRow[]
   readonly missingPatches: readonly failures.MissingPatchRow[]
+  readonly errorsAfterTransaction: readonly failures.ErrorsAfterTransactionRow[]
   readonly lostRuns: LostRunsRow | null
   readonly expiredLeases: { readonly leases: number; readonly since: number | null }
 }
@@ -125,6 +126,7 @@ const BACKLOG_WINDOW_MS = 15 * MINUTE
 const RECENT_WAITS_MS = 15 * MINUTE
 const RUNS_WINDOW_MS = 60 * MINUTE
 const DEAD_JOBS_WINDOW_MS = 24 * 60 * MINUTE
+const ERRORS_AFTER_TRANSACTION_WINDOW_MS = 24 * 60 * MINUTE
 
 const MAX_WORKERS = 1_000
 // Shared by all queues.
@@ -328,6 +330,10 @@ async function readFailureFacts(runner: Runner, now: number) {
     refusedKinds: await runner.run(failures.refusedKinds, {}),
     missingPatches: await runner.run(failures.missingPatches, {
       since: ago(PATCH_WINDOW_MS),
+      max_rows: MAX_FAILURES,
+    }),
+    errorsAfterTransaction: await runner.run(failures.errorsAfterTransaction, {
+      since: ago(ERRORS_AFTER_TRANSACTION_WINDOW_MS),
       max_rows: MAX_FAILURES,
     }),
     dead,

@@ -104,6 +104,20 @@ export function missingPatches({ command, missingPatches: rows }: Facts): readon
   }))
 }
 
+export function errorsAfterTransaction(facts: Facts): readonly Finding[] {
+  return facts.errorsAfterTransaction.map(({ kind, job_id: job, ...row }) => ({
+    ...ofRule('error-after-transaction'),
+    level: 'warning',
+    subject: kind,
+    kind,
+    job,
+    message: `${formatCount({ value: row.jobs, exact: !row.has_more }, 'job')} completed within a day with an error after run.transaction(). The work after the commit may be missing, and is not retried.`,
+    ...(row.message !== null && { error: row.message }),
+    cure: `Move that work into a job that the transaction enqueues with tx.enqueue(). To see the newest error: ${facts.command('jobs show', [job])}`,
+    since: new Date(row.first_at),
+  }))
+}
+
 /** Queues that are on hold for an outage, entirely or for some of their groups. */
 export function providersDown({ command, outages }: Facts): readonly Finding[] {
   return [...Map.groupBy(outages, ({ queue }) => queueOf(queue))].flatMap(([queue, holds]) => {

@@ -50,7 +50,8 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
       }
     case 'completed': {
       const result = documentOf<StoredResultOf<K>>(row.result)
-      return guarded({ ...facts, ...endOf(row), state: 'completed', result }, row)
+      const end = { ...endOf(row), ...errorAfterTransactionOf(row) }
+      return guarded({ ...facts, ...end, state: 'completed', result }, row)
     }
     case 'dead':
       return {
@@ -144,6 +145,13 @@ function progressOf(row: JobRow): Progress | null {
   return done === null ? null : { done, total, ...(message !== null && { message }) }
 }
 
+function errorAfterTransactionOf(row: JobRow | JournalRow): {
+  readonly errorAfterTransaction?: RecordedError
+} {
+  const errorAfterTransaction = errorOf(row.error)
+  return errorAfterTransaction === null ? {} : { errorAfterTransaction }
+}
+
 function lastErrorOf(row: JobRow): { readonly lastError?: RecordedError } {
   const lastError = errorOf(row.error)
   return lastError === null ? {} : { lastError }
@@ -184,10 +192,11 @@ function waitingOf(row: JobRow): PendingJob['waiting'] {
   }
 }
 
-/** Turns a row of the timeline into a journal entry; null for an outcome that only a later release knows. */
+/** Turns a row of the timeline into a journal entry; null for the marker `error-after-transaction`, and for an outcome that only a later release knows. */
 export function entryOf(row: JournalRow): JournalEntry | null {
   switch (row.outcome) {
     case 'completed':
+      return { ...runEntry(row), outcome: 'completed', ...errorAfterTransactionOf(row) }
     case 'released': {
       const error = errorOf(row.error)
       return {

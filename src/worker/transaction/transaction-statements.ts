@@ -95,6 +95,22 @@ select (1 / count(*))::int4 as applied, case when $is_pinned::boolean then ${RES
 from completed`,
 )
 
+// `kept` stores the error in the record that this run has completed, unless that has one. The journal entry only lets
+// `errors_after_transaction` find the job.
+export const keepError: Statement<LeaseParams & { error: string }, never> = statement(
+  'keep_error_after_transaction',
+  `
+with kept as (
+  update millrace.finished
+  set error = $error::text::json
+  where job_id = $id::text and run = $run::int and worker = $worker::text and state = 'completed' and error is null
+  returning job_id, run, failures
+)
+insert into millrace.journal (job_id, at, outcome, run, failures)
+select job_id, $now::text::timestamptz, 'error-after-transaction', run, failures
+from kept`,
+)
+
 // Ends the session of a transaction whose run has ended in another way. The session is ours and no
 // longer used. Behind a pooler another client may have it after the transaction; the start time keeps
 // it from being ended then.

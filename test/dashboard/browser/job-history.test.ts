@@ -77,3 +77,18 @@ test('while older entries are loaded again, the newest are shown and the gap is 
   await expect.poll(() => shownEntries(page)).toEqual(downFrom(58))
   expect(await history.innerText()).not.toContain('Loading')
 })
+
+test('a completed job shows the error that followed its transaction', async () => {
+  const { mill, page, go } = await show()
+  const { id } = await mill.enqueue(charge, { order: 'a', amount: 1 })
+  const worker = mill.worker().handle(charge, async (_input, run) => {
+    await run.transaction(async () => undefined)
+    throw new Error('the mail server is down')
+  })
+  await worker.run({ until: 'idle' })
+  await go(`/jobs/${id}`)
+  expect(await page.getByRole('group', { name: 'Last error' }).innerText()).toMatch(
+    /nothing was retried[^]+the mail server is down/,
+  )
+  expect(await page.locator(HISTORY).innerText()).toMatch(/completed[^]+the mail server is down/)
+})

@@ -28,6 +28,7 @@ const SCANS: Readonly<Record<string, string>> = {
   newest_queues: 'only after a slow search; lookups.test.ts checks that it stops at its limit',
   renew_expired_lease: 'only after an outage; plans.test.ts checks that it reads by primary key',
   holders_of_signal: 'only the dashboard sends it; plans.test.ts checks that it reads by key',
+  keep_error_after_transaction: 'only after such an error; it updates one row by primary key',
   check_and_lock: 'its only read is the text of lock_lease',
   'stray_leases on leases': 'only after a lost response; an index by worker would slow every claim',
   'include_running_jobs on leases':

@@ -14,6 +14,7 @@ export const TRANSACTION_SCENARIOS: readonly Scenario[] = [
       await finish(mill, code.handlers())
       const { rows } = await mill.query('select balance from accounts')
       expect(rows).toEqual([{ balance: 1500 }])
+      expect(await mill.enqueued(code.get('mailReceipt'))).toEqual([{ account: 7 }])
     },
   },
   {

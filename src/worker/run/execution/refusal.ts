@@ -1,7 +1,7 @@
 import { afterRefusal } from '../../settle/outcome.ts'
 import type { HandlerState } from '../handler/handler-state.ts'
 import type { HandlerEnd, RunInternals } from '../handler/internals.ts'
-import { ended, SETTLED } from './handler-end.ts'
+import { endAfterTransaction, ended } from './handler-end.ts'
 
 /** Ends a refused run without waiting for its handler (ADR 77). Never rejects. */
 export async function stopRefusedRun(
@@ -16,11 +16,13 @@ export async function stopRefusedRun(
     state.onAbandoned?.({ type: 'suspended', until: null, note: '' })
   }
   // A transaction whose commit was already running has completed the job.
-  const isSettled = await run.settlement.end(() => error)
+  await run.settlement.end(() => error)
   // Such a handler gets the error, and may catch it and continue.
   if (workflow === undefined) run.stop.abort(error)
   await state.lastSave?.catch(() => undefined)
-  return isSettled === true ? SETTLED : endOfRefusal(run, state, error)
+  return run.settlement.phase === 'settled'
+    ? endAfterTransaction(run, error)
+    : endOfRefusal(run, state, error)
 }
 
 export function endOfRefusal(run: RunInternals, state: HandlerState, error: Error): HandlerEnd {

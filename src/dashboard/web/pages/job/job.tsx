@@ -100,7 +100,7 @@ function JobContent({
       </p>
       <BlockedMessages job={job} explain={explain} />
       <Acknowledgement job={job} />
-      {isFailing ? <LastError job={job} journal={journal} /> : null}
+      {isFailing || job.state === 'completed' ? <LastError job={job} journal={journal} /> : null}
       {runWarnings({ job, journal, kind }, now).map((text) => (
         <p class="run-warning">{text}</p>
       ))}
@@ -216,6 +216,9 @@ function LastError({ job, journal }: Pick<JobPageResponse, 'job' | 'journal'>): 
   if (error === undefined || error === null) return null
   return (
     <div class="last-error" role="group" aria-label="Last error">
+      {job.state === 'completed' ? (
+        <p>This error came after its transaction had completed the job, so nothing was retried.</p>
+      ) : null}
       <p>
         <bdi class="b">{error.name}</bdi> <ErrorFields of={error} />
       </p>
