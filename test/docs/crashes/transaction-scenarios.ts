@@ -11,7 +11,7 @@ export const TRANSACTION_SCENARIOS: readonly Scenario[] = [
       await mill.query('insert into accounts values ($1, 1000)', [7])
       const code = load()
       await mill.enqueue(code.get('credit'), { account: 7, cents: 500 })
-      await finish(mill, code.handlers())
+      await mill.drain(code.handlers())
       const { rows } = await mill.query('select balance from accounts')
       expect(rows).toEqual([{ balance: 1500 }])
       expect(await mill.enqueued(code.get('mailReceipt'))).toEqual([{ account: 7 }])
