@@ -1,11 +1,12 @@
 // @module-tag slow
 import { expect, test } from 'vitest'
+import { defineHandlers } from 'millrace'
 import { metrics } from 'millrace/metrics'
 import { boardOf } from '../dashboard/board.ts'
 import { millrace } from '../support/command-line.ts'
 import { commandsIn, expectAlerts } from './alerts.ts'
 import { INCIDENTS, task } from './incidents.ts'
-import type { Scene } from './incidents.ts'
+import type { Incident, Scene } from './incidents.ts'
 import { untilRules, openScene } from './scene.ts'
 
 const PAGES = new Set([
@@ -20,7 +21,24 @@ const PAGES = new Set([
   'leases-expired',
 ])
 
-test.for(Object.entries(INCIDENTS))(
+const ERROR_AFTER_TRANSACTION: Incident = {
+  minutes: 1437,
+  async cause({ mill }) {
+    await mill.enqueue(task)
+    await mill.drain(
+      defineHandlers({ allow: ['error-after-transaction'] }).handle(task, async (_input, run) => {
+        await run.transaction(async () => undefined)
+        throw new Error('no mail')
+      }),
+    )
+    mill.advance('1437m')
+  },
+  shows: 'no mail',
+  alert: 'ErrorAfterTransaction',
+  page: 'jobs',
+}
+
+test.for(Object.entries({ ...INCIDENTS, 'error-after-transaction': ERROR_AFTER_TRANSACTION }))(
   '%s is one finding in attention, doctor, the dashboard and Prometheus, its commands work and change no other job, and it clears',
   async ([rule, { minutes, cause, cure, shows, alert, page }]) => {
     await using scene = await openScene(minutes)

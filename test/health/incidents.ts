@@ -70,10 +70,7 @@ const giveUp = (): never => {
 export const dies: Handlers<'send it'> = defineHandlers().handle(task, giveUp)
 
 export function enqueueTasks(mill: TestMill, length: number): Promise<unknown> {
-  return mill.enqueueMany(
-    task,
-    Array.from({ length }, () => undefined),
-  )
+  return mill.enqueueMany(task, Array.from<undefined>({ length }))
 }
 
 /** A worker that stays alive, and claims nothing. */
@@ -155,6 +152,7 @@ type LocalRule = Exclude<
   | 'consumer-stuck'
   | 'blocked-too-long'
   | 'login-refused'
+  | 'error-after-transaction'
 >
 /** An incident for each rule. Those that need a cluster are in test/citus. */
 export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
@@ -318,21 +316,6 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     shows: 'no account',
     alert: 'JobsDied',
     page: 'failures',
-  },
-  'error-after-transaction': {
-    minutes: 24 * 60 - 3,
-    async cause({ mill }) {
-      await mill.enqueue(task)
-      await mill.drain(
-        defineHandlers({ allow: ['error-after-transaction'] }).handle(task, (_input, run) =>
-          run.transaction(async () => undefined).then(giveUp),
-        ),
-      )
-      mill.advance('1437m')
-    },
-    shows: 'no account',
-    alert: 'ErrorAfterTransaction',
-    page: 'jobs',
   },
   'schedule-late': {
     minutes: 70,

@@ -69,6 +69,7 @@ export function endOfRun(
         isSingleConnection: false,
         prepareJob: none,
         transact: none,
+        keepError: () => Promise.resolve(),
         onUnreadable: none,
         storedValues: { result: none, attachment: none },
         ...services,
