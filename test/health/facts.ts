@@ -53,6 +53,7 @@ export function facts(
     outages: [],
     refusedKinds: [],
     missingPatches: [],
+    errorsAfterTransaction: [],
     failingJobs: [],
     keyBlockers: [],
     blocked: [],

@@ -70,10 +70,7 @@ const giveUp = (): never => {
 export const dies: Handlers<'send it'> = defineHandlers().handle(task, giveUp)
 
 export function enqueueTasks(mill: TestMill, length: number): Promise<unknown> {
-  return mill.enqueueMany(
-    task,
-    Array.from({ length }, () => undefined),
-  )
+  return mill.enqueueMany(task, Array.from<undefined>({ length }))
 }
 
 /** A worker that stays alive, and claims nothing. */
@@ -155,6 +152,7 @@ type LocalRule = Exclude<
   | 'consumer-stuck'
   | 'blocked-too-long'
   | 'login-refused'
+  | 'error-after-transaction'
 >
 /** An incident for each rule. Those that need a cluster are in test/citus. */
 export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
