@@ -85,6 +85,7 @@ export function refusedRuns({ namespace, refusedKinds }: Facts): readonly Findin
       ...ofRule('runs-refused'),
       level: 'error',
       subject: kind,
+      kind,
       job,
       message: `${formatCount(cappedCount(jobs, MAX_REFUSED_JOBS), 'job')} cannot continue, because a run was refused (${code}).`,
       error: message,
