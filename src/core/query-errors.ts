@@ -14,8 +14,9 @@ const PRISMA_CALL = new RegExp(
 
 // Parameters are not escaped. Only the last line of a `StepFailedError` or `CallFailedError` is known not to be one.
 const ADVICE = String.raw`\n(?:See job \w+\. )?If the handler does not catch this error, [a-z ]+\. [A-Za-z ]+\.$`
+const REST = String.raw`[^]*?(?=${ADVICE}|$)`
 const DRIZZLE_VALUES = new RegExp(
-  String.raw`Failed query: [^]*?(?:(?:\s|\\n)params: ([^]*?)(?=${ADVICE}|$)|$)`,
+  String.raw`Failed query: [^]*?(?:(?:\s|\\n)params: (${REST})|$)`,
   'dg',
 )
 
@@ -23,9 +24,15 @@ const DRIZZLE_VALUES = new RegExp(
 const REJECTED_VALUE =
   /(?:invalid input (?:syntax|value) for |malformed \w{1,20} literal|field value out of range)[\w .]{0,100}: (\\?"(?:.*"|[^]*))/dg
 
+// MikroORM appends PostgreSQL's detail of a violated constraint: `Failing row contains (7, null).` or
+// `Key (email)=(ada@example.com) already exists.` Its values are not escaped either.
+const ROW_VALUES = new RegExp(String.raw`[Ff]ailing row contains (\(${REST})`, 'dg')
+// Without values, the match takes the whole text, so that the search does not start again at each `Key (`.
+const KEY_VALUES = new RegExp(String.raw`Key \([^]*?(?:\)=(\(${REST})|$)`, 'dg')
+
 /** Where `text` has the values of queries, in order. Ranges may overlap. */
 export function findQueryValues(text: string): readonly { start: number; end: number }[] {
-  return [DRIZZLE_VALUES, PRISMA_VALUES, REJECTED_VALUE]
+  return [DRIZZLE_VALUES, PRISMA_VALUES, REJECTED_VALUE, ROW_VALUES, KEY_VALUES]
     // `matchAll` copies its pattern, which costs more than the search of a short string.
     .filter((pattern) => text.search(pattern) !== -1)
     .flatMap((pattern) => [...text.matchAll(pattern)])

@@ -13,6 +13,7 @@ import {
   drizzleError,
   DUPLICATE,
   knexError,
+  mikroOrmError,
   MISSING,
   PRISMA_HEADINGS,
   prismaError,
@@ -51,6 +52,28 @@ test.each([1, 6, 12, 70, 110, 2_000])('%i values are hidden, and the reason stay
   }
 })
 
+test.each([
+  ['Failing row contains ', '(7, $, null).'],
+  ['Failing row contains ', '(id, note) = (7, $).'],
+  ['Partition key of the failing row contains ', '(note) = ($).'],
+  ['Key (tenant, lower(email::text))=', '(7, $) already exists.'],
+  ['Key ((\nCASE\n    WHEN live THEN email\nEND))=', '($) already exists.'],
+  ['Key (owner)=', '($) is not present in table "users".'],
+  ['Key (room)=', '($) conflicts with existing key (room)=($).'],
+])('the values after %j are hidden in %j', (label, values) => {
+  const value = `${VALUE}).\n - hint: PRIVATE)=(PRIVATE\n`
+  for (const count of [1, 5, 200]) {
+    const thrown = mikroOrmError(label + values.replaceAll('$', value.repeat(count)))
+    expect(hideQueryValues(thrown.message)).toBe(mikroOrmError(`${label}hidden`).message)
+    const wrappers = [new Error('failed', { cause: thrown }), new AggregateError([thrown, thrown])]
+    for (const text of [thrown, ...wrappers].flatMap(recordsOf).map(visibleText)) {
+      expect(text).not.toContain('PRIVATE')
+      expect(text).toContain('query-errors.test.ts')
+    }
+    for (const error of recordsOf(thrown)) expect(visibleText(error)).toContain(DUPLICATE)
+  }
+})
+
 test('a parameter that contains a stack is hidden', () => {
   const error = drizzleError(['Error\n    at PRIVATE (/app/a.js:1:2)\n', 'PRIVATE'])
   expect(visibleText(recordError(error))).not.toContain('PRIVATE')
@@ -59,6 +82,8 @@ test('a parameter that contains a stack is hidden', () => {
 test.each([
   'invalid params: a, b',
   'Failed query: select 1',
+  'Key (id) is missing, and the failing row contains nothing',
+  mikroOrmError('Key is not present in table "users".').message,
   `${PRISMA_HEADINGS.plain}\nUnique constraint failed`,
   `${PRISMA_HEADINGS.source}\nUnique constraint failed`,
 ])('nothing is hidden in %j', (message) => {

@@ -196,9 +196,10 @@ test.each([
 test('long links and errors of queries are processed in linear time', { tags: ['slow'] }, () => {
   const parts = ['/', 'a/', 'a.', '/reset/aB1', 'aB1', 'https://', 'https://a:', '/bot1', '?code=']
   parts.push('Failed query: ', 'params: \n', '` invocation in\n', 'invalid input value for a: ')
+  parts.push('Key (', 'Key (a)=', 'Failing row contains (', '\nSee job a')
   const startedAt = cpuMs()
   for (const part of parts) {
-    for (const start of ['', 'https://a.test/', 'Failed query: a\nparams: ']) {
+    for (const start of ['', 'https://a.test/', 'Failed query: a\nparams: ', 'Key (a)=(']) {
       const text = start + part.repeat(500_000 / part.length)
       hideInError({ name: 'Error', message: text, stack: text })
     }

@@ -1,16 +1,23 @@
 import { defineJob, errorKey, GiveUp, typed } from 'millrace'
 import { hideSecrets } from 'millrace/dashboard'
 import { expect, test } from 'vitest'
+import { hideQueryValues } from '../../src/core/query-errors.ts'
 import { setup } from '../support/mill.ts'
-import { drizzleError, prismaError } from '../support/query-errors.ts'
+import { drizzleError, DUPLICATE, mikroOrmError, prismaError } from '../support/query-errors.ts'
 import { until } from '../support/until.ts'
 import { boardOf } from './board.ts'
 
 const save = defineJob('save', { retry: { failures: 1 }, steps: { retry: { failures: 1 } } })
 const parent = defineJob('parent')
 
+const keyError = (values: readonly string[]) =>
+  mikroOrmError(`Key (email)=(${values.join()}) already exists.`)
+const rowError = (values: readonly string[]) =>
+  mikroOrmError(`Failing row contains (${values.join()}).`)
+
 test.each([
   ['Drizzle', drizzleError],
+  ['MikroORM', keyError],
   ['Prisma', prismaError],
 ])('an operator reads an error of %s without its values', async (_name, errorOf) => {
   await using t = await setup()
@@ -44,45 +51,56 @@ test.each([
     expect((await unredacted.get(`api/jobs${path}`)).text, `api/jobs${path}`).toContain('PRIVATE')
     const { text } = await board.get(`api/jobs${path}`)
     expect(text, `api/jobs${path}`).not.toContain('PRIVATE')
-    expect(text, `api/jobs${path}`).toMatch(/insert into|is missing/)
+    expect(text, `api/jobs${path}`).toMatch(/insert into|is missing|duplicate key/)
   }
 })
 
-test('a redact function that calls hideSecrets keeps the frames and causes after a query', async () => {
-  await using t = await setup()
-  const { id } = await t.mill.enqueue(save)
-  const [handle] = await t.mill.claim({ kinds: [save] })
-  await handle?.fail(drizzleError(['PRIVATE']))
-  const board = boardOf(t.mill, {
-    redact: (value) =>
-      hideSecrets(typeof value === 'string' ? value.replaceAll('users_email', 'OWN') : value),
-  })
-  const { text } = await board.get(`api/jobs/${id}/journal`)
-  expect(text).toContain('query-errors.test.ts')
-  expect(text).toMatch(/Caused by: [^"]*\\"OWN_key/)
-  expect(text).not.toMatch(/PRIVATE|users_email/)
-})
+test.each([drizzleError, keyError, rowError])(
+  'a redact function that calls hideSecrets keeps the frames and causes after a query (%#)',
+  async (errorOf) => {
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(save)
+    const [handle] = await t.mill.claim({ kinds: [save] })
+    await handle?.fail(Object.assign(errorOf(['PRIVATE']), { cause: new Error(DUPLICATE) }))
+    const board = boardOf(t.mill, {
+      redact: (value) =>
+        hideSecrets(typeof value === 'string' ? value.replaceAll('users_email', 'OWN') : value),
+    })
+    const { text } = await board.get(`api/jobs/${id}/journal`)
+    expect(text).toContain('query-errors.test.ts')
+    expect(text).toMatch(/Caused by: [^"]*\\"OWN_key/)
+    expect(text).not.toMatch(/PRIVATE|users_email/)
+  },
+)
 
-const oneLineError = (value: string) => new Error(drizzleError([value]).message.replace('\n', ' '))
-
-test('parameters in the first line are hidden in groups, and a filter does not confirm them', async () => {
-  await using t = await setup()
-  const board = boardOf(t.mill)
-  const unredacted = boardOf(t.mill, { redact: (value) => value })
-  const { id } = await t.mill.enqueue(save)
-  const [handle] = await t.mill.claim({ kinds: [save] })
-  await handle?.fail(oneLineError('PRIVATE'))
-  for (const route of ['api/failures', 'api/failures?byCause=true', 'api/overview']) {
-    expect((await unredacted.get(route)).text).toContain('params: PRIVATE')
-    expect((await board.get(route)).text).not.toContain('PRIVATE')
-  }
-  const search = async (value: string, from = board) =>
-    (await from.post('api/jobs/query', { state: 'dead', error: errorKey(oneLineError(value)) }))
-      .json
-  expect(await search('PRIVATE', unredacted)).toMatchObject({ items: [{ id }] })
-  expect(await search('PRIVATE')).toMatchObject({ items: [] })
-  expect(await search('hidden')).toMatchObject({ items: [{ id }] })
-})
+test.each([drizzleError, keyError])(
+  'values in the first line are hidden in groups, and a filter does not confirm them (%#)',
+  async (errorOf) => {
+    const oneLineError = (value: string) => new Error(errorOf([value]).message.replace('\n', ' '))
+    await using t = await setup()
+    const board = boardOf(t.mill)
+    const unredacted = boardOf(t.mill, { redact: (value) => value })
+    const { id } = await t.mill.enqueue(save)
+    const [handle] = await t.mill.claim({ kinds: [save] })
+    await handle?.fail(oneLineError('PRIVATE'))
+    for (const route of ['api/failures', 'api/failures?byCause=true', 'api/overview']) {
+      expect((await unredacted.get(route)).text).toContain('PRIVATE')
+      expect((await board.get(route)).text).not.toContain('PRIVATE')
+    }
+    const search = async (value: string, from = board) =>
+      (await from.post('api/jobs/query', { state: 'dead', error: errorKey(oneLineError(value)) }))
+        .json
+    expect(await search('PRIVATE', unredacted)).toMatchObject({ items: [{ id }] })
+    expect(await search('PRIVATE')).toMatchObject({ items: [] })
+    const error = errorKey({
+      name: 'Error',
+      message: hideQueryValues(oneLineError('PRIVATE').message),
+    })
+    expect((await board.post('api/jobs/query', { state: 'dead', error })).json).toMatchObject({
+      items: [{ id }],
+    })
+  },
+)
 
 test('deadFirst lists dead children before the newest ones', async () => {
   await using t = await setup()

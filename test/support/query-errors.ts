@@ -1,4 +1,4 @@
-// The messages of Drizzle 0.45, Prisma 7, and Knex 3.
+// The messages of Drizzle 0.45, Prisma 7, Knex 3 and MikroORM 7.
 export const DUPLICATE = 'duplicate key value violates unique constraint "users_email_key"'
 export const MISSING = 'Argument `email` is missing.'
 
@@ -14,6 +14,10 @@ export function drizzleError(params: readonly string[]): Error {
 
 export function knexError(rows: number): Error {
   return new Error(`${insertOf(rows)} - ${DUPLICATE}`)
+}
+
+export function mikroOrmError(detail: string): Error {
+  return new Error(`${DUPLICATE}\n - detail: ${detail}`)
 }
 
 export const PRISMA_HEADINGS = {

@@ -90,8 +90,8 @@ export function createRedaction(redact: Redact, seesPayloads = true): Redaction 
       const about = { kind, part: 'error' } as const
       const shown = apply(error.stack, about)
       const [values] = findQueryValues(error.stack)
-      if (values === undefined || !shown.endsWith(`params: ${HIDDEN}`)) return shown
-      // `redact` has called `hideSecrets`, which takes the frames and causes after a query for its parameters.
+      if (values === undefined || !HIDDEN_TO_THE_END.test(shown)) return shown
+      // `redact` has called `hideSecrets`, which takes the frames and causes after a query for its values.
       const rest = hideQueryValuesInStack(error.stack, error).slice(values.start + HIDDEN.length)
       return shown + apply(rest, about)
     },
@@ -106,6 +106,8 @@ export function createRedaction(redact: Redact, seesPayloads = true): Redaction 
     },
   }
 }
+
+const HIDDEN_TO_THE_END = new RegExp(String.raw`(?:params: |row contains |\)=)${HIDDEN}$`)
 
 /** The JSON text of a stored document; undefined if nothing is stored. */
 function textOf(stored: unknown): string | undefined {

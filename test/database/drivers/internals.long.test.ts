@@ -103,6 +103,31 @@ test.each(['colorless', 'pretty'])(
   },
 )
 
+test.each([
+  ['not null', 'update users set name = null'],
+  ['check', "update users set name = ''"],
+  ['unique', "insert into users (name, email) select 'b', email from users"],
+  ['exclusion', "insert into users (name, alias) select 'b', alias from users"],
+  ['foreign key', "update users set parent = email || '.org'"],
+])("the values in MikroORM's error for a %s constraint are hidden", async (_name, statement) => {
+  const orm = await load('@mikro-orm/postgresql').MikroORM.init({
+    clientUrl: await databaseOfFile(),
+    discovery: { warnWhenNoEntities: false },
+  })
+  onTestFinished(() => orm.close())
+  const failure = await orm.em
+    .execute(
+      `create temporary table users (
+        name text not null check (name <> ''), email text unique, alias text, parent text references users (email),
+        exclude (lower(alias) with =)
+      );
+      insert into users values ('a', '${SECRET}', E').\\n${SECRET}');
+      ${statement}`,
+    )
+    .catch((error: Error) => error)
+  expect(visibleText(failure)).not.toContain(SECRET)
+})
+
 async function createRunner(url: string) {
   const { DataSource } = load('typeorm')
   const source = await new DataSource({ type: 'postgres', url }).initialize()
