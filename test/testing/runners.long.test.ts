@@ -72,6 +72,33 @@ test('timers are faked while the client is open', async () => {
   await next.close()
 })`
 
+const WORKFLOW_TESTS = `
+const order = defineJob('order', { signals: { cancel: typed() } })
+
+for (const options of [undefined, { doNotFake: ['nextTick'] }]) {
+  test('only the order that was not cancelled ships, with ' + JSON.stringify(options), async () => {
+    fake(options)
+    const mill = await testMill({ onTime: setTime })
+    const shipped = []
+    const handlers = defineHandlers().handle(order, async (input, run) => {
+      const cancellation = run.waitFor('cancel')
+      async function fulfil() {
+        await run.step('pack', () => 1)
+        await run.step('ship', () => shipped.push(run.id))
+      }
+      await Promise.race([cancellation, run.sleep('grace', '1h')])
+      await Promise.race([cancellation, fulfil()])
+    })
+    const [kept, cancelled] = await mill.enqueueMany(order, [undefined, undefined])
+    await mill.signal(order, cancelled.id, 'cancel')
+    await mill.drain(handlers, { for: '1d' })
+    assert.equal(shipped.join(), kept.id)
+    await mill.assertNoLeaks()
+    await mill.close()
+    real()
+  })
+}`
+
 const CRASH_TESTS = `
 const pay = defineJob('pay')
 const crashTestOf = (handler, faults) => crashTest(async (mill) => {
@@ -106,7 +133,7 @@ for (const isFake of [true, false]) {
 }`
 
 const fakesOf = (name: string): string => `
-const fake = () => ${name}.useFakeTimers()
+const fake = (options) => ${name}.useFakeTimers(options)
 const real = () => ${name}.useRealTimers()
 const setTime = (now) => ${name}.setSystemTime(now)`
 
@@ -131,24 +158,28 @@ const COMMANDS = {
   node: ['--test', '--test-reporter=tap'],
 }
 
+const FAKE_BEFORE_LOAD = '--fakeTimers={"enableGlobally":true}'
+
 test.each([
-  ['vitest', 'mjs'],
-  ['jest', 'cjs'],
-  ['jest', 'mjs'],
-  ['node', 'cjs'],
-  ['node', 'mjs'],
+  ['vitest', 'mjs', []],
+  ['jest', 'cjs', []],
+  ['jest', 'cjs', [FAKE_BEFORE_LOAD]],
+  ['jest', 'mjs', []],
+  ['jest', 'mjs', [FAKE_BEFORE_LOAD]],
+  ['node', 'cjs', []],
+  ['node', 'mjs', []],
 ] as const)(
-  '%s runs testMill and crashTest in a .%s file, with fake and real timers',
-  async (runner, extension) => {
-    const text = HEADS[runner] + IMPORT + TESTS + CRASH_TESTS
+  '%s runs testMill and crashTest in a .%s file, with fake and real timers and the options %j',
+  async (runner, extension, options) => {
+    const text = HEADS[runner] + IMPORT + TESTS + WORKFLOW_TESTS + CRASH_TESTS
     const name = `${runner}.test.${extension}`
     app.write(name, extension === 'cjs' ? asCommonJs(text) : text)
     const env = { SERVER: await databaseOfFile() }
     // Jest needs this flag for any ES module.
     const flags = name === 'jest.test.mjs' ? ['--experimental-vm-modules'] : []
-    const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], name]
+    const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], ...options, name]
     const out = run('node', args, { cwd: app.folder, env })
-    expect(out).toMatch(/"numPassedTests":7,|Tests +7 passed|^# pass 7$/m)
+    expect(out).toMatch(/"numPassedTests":9,|Tests +9 passed|^# pass 9$/m)
   },
 )
 

@@ -1,3 +1,4 @@
+import { runInMicrotask } from '../../core/async/ticks.ts'
 import { hash } from '../follow-ups/call-identity.ts'
 import type { ChunkIdentity, Mark } from './marks.ts'
 import type { OutputBuffer, Segment } from './output-buffer.ts'
@@ -71,7 +72,7 @@ export class HandlerChunks {
     this.#undecided.push(chunk)
     // A new chunk waits only for a step that is requested synchronously.
     if (status === 'new')
-      queueMicrotask(() => {
+      runInMicrotask(() => {
         if (this.#undecided.includes(chunk)) this.appendUndecided()
       })
     return true

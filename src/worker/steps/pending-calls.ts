@@ -1,4 +1,4 @@
-import { nextTick } from 'node:process'
+import { runInMicrotask, waitForTick } from '../../core/async/ticks.ts'
 import { describeValue } from '../../errors.ts'
 import { OutcomePromise } from './outcome-promise.ts'
 import type { PendingCall, Recorder } from './recorder.ts'
@@ -111,7 +111,7 @@ export class PendingCalls {
     }
     this.#open.set(call, { index, delivered: this.#recorder.queue.delivered })
     this.#latest.add(call)
-    queueMicrotask(() => queueMicrotask(() => this.#latest.delete(call)))
+    runInMicrotask(() => runInMicrotask(() => this.#latest.delete(call)))
     this.#currentTurn().calls.add(call)
     this.#finishing?.required.add(call)
     return call
@@ -240,7 +240,7 @@ export class PendingCalls {
       calls: new Set(),
       racedAt: 0,
       ended: Promise.resolve()
-        .then(() => new Promise((resolve) => nextTick(resolve)))
+        .then(waitForTick)
         .then(() => (this.#turn = undefined)),
     })
   }

@@ -25,6 +25,28 @@ test('a worker keeps working when a test has replaced timers and dates', async (
   await worker.stop()
 })
 
+test('the loser of a race does not continue when a test has replaced queueMicrotask', async () => {
+  const order = defineJob('order', { signals: { cancel: typed<undefined>() } })
+  await using bench = await setup()
+  const { mill } = bench
+  const { id } = await mill.enqueue(order)
+  await mill.signal(order, id, 'cancel')
+  vi.useFakeTimers({ toFake: ['queueMicrotask'] })
+  const ship = vi.fn<() => void>()
+  await using worker = mill.worker().handle(order, async (_input, run) => {
+    const cancellation = run.waitFor('cancel')
+    async function fulfil(): Promise<void> {
+      await run.step('pack', () => 1)
+      await run.step('ship', ship)
+    }
+    await Promise.race([cancellation, run.sleep('grace', '1h')])
+    await Promise.race([cancellation, fulfil()])
+  })
+  await worker.start()
+  expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
+  expect(ship).not.toHaveBeenCalled()
+})
+
 test('the manual clock works with replaced timers, too', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench

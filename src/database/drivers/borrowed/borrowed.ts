@@ -1,4 +1,4 @@
-import { nextTick } from 'node:process'
+import { waitForTick } from '../../../core/async/ticks.ts'
 import { clientError, DatabaseError, InvalidOptionError } from '../../../errors.ts'
 import type { Query, Queryable, Row } from '../../database.ts'
 import type { Namespace } from '../../namespace.ts'
@@ -104,7 +104,7 @@ export function createBorrowedTransaction(
         const reading = current?.ownId ?? pending.sharedId
         // A later call's read may fail inside this call's savepoint, which must still be rolled back.
         if (reading !== undefined) id = await (isChecked ? reading.catch(() => undefined) : reading)
-        if (sender.isStateDelayed === true) await new Promise((resolve) => nextTick(resolve))
+        if (sender.isStateDelayed === true) await waitForTick()
         const isOutdated = current !== undefined && current.idleCount !== history?.idleCount
         if (isOutdated || current?.endedIds.has(id ?? '') || state() === false)
           throw endedError(query.name)

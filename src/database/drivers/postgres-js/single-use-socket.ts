@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net'
+import { runInMicrotask } from '../../../core/async/ticks.ts'
 import { callMethod, hasMethod, property, textProperty } from '../property.ts'
 
 export interface Host {
@@ -55,7 +56,7 @@ export class SingleUseSocket {
     }
     // The library's TLS socket stays writable until this one emits `close`, and a write before that
     // is an uncaught EBADF. The microtask keeps the listeners out of the caller's stack.
-    queueMicrotask(() => {
+    runInMicrotask(() => {
       callMethod(socket, 'destroy')
       callMethod(socket, 'emit', 'close', false)
     })

@@ -1,3 +1,4 @@
+import { runInMicrotask } from '../../../core/async/ticks.ts'
 import { decodeJson } from '../../../core/json.ts'
 import { currentTransaction, inTransaction } from '../../../core/run-scope.ts'
 import type { FollowUp, FollowUps } from '../../follow-ups/follow-ups.ts'
@@ -64,7 +65,7 @@ export class CarryTransactions {
       const text = this.#state.snapshot()
       this.#bystanders = others.filter(({ before }) => before?.text === text)
       this.#isWatching = true
-      queueMicrotask(() => this.#advanceSavepoints())
+      runInMicrotask(() => this.#advanceSavepoints())
     }
     return this.#state
   }
