@@ -9,6 +9,7 @@ import { startScramServer } from '../support/scram-server.ts'
 import { runSql } from '../support/sql.ts'
 
 const runners = fileURLToPath(new URL('../runners', import.meta.url))
+const JEST = { transform: {}, testTimeout: 60_000 }
 let app: Application
 
 beforeAll(() => {
@@ -16,7 +17,7 @@ beforeAll(() => {
     cwd: runners,
   })
   app = application('flat', ['vitest'])
-  app.write('package.json', '{ "jest": { "transform": {}, "testTimeout": 60000 } }')
+  app.write('package.json', JSON.stringify({ jest: JEST }))
 })
 afterAll(() => app[Symbol.dispose]())
 
@@ -158,25 +159,27 @@ const COMMANDS = {
   node: ['--test', '--test-reporter=tap'],
 }
 
-const FAKE_BEFORE_LOAD = '--fakeTimers={"enableGlobally":true}'
+const FAKE_BEFORE_LOAD = JSON.stringify({ ...JEST, fakeTimers: { enableGlobally: true } })
 
 test.each([
-  ['vitest', 'mjs', []],
-  ['jest', 'cjs', []],
-  ['jest', 'cjs', [FAKE_BEFORE_LOAD]],
-  ['jest', 'mjs', []],
-  ['jest', 'mjs', [FAKE_BEFORE_LOAD]],
-  ['node', 'cjs', []],
-  ['node', 'mjs', []],
+  ['vitest', 'mjs', 'after'],
+  ['jest', 'cjs', 'after'],
+  ['jest', 'cjs', 'before'],
+  ['jest', 'mjs', 'after'],
+  ['jest', 'mjs', 'before'],
+  ['node', 'cjs', 'after'],
+  ['node', 'mjs', 'after'],
 ] as const)(
-  '%s runs testMill and crashTest in a .%s file, with fake and real timers and the options %j',
-  async (runner, extension, options) => {
-    const text = HEADS[runner] + IMPORT + TESTS + WORKFLOW_TESTS + CRASH_TESTS
+  '%s runs testMill and crashTest in a .%s file, with real timers, and with fake ones from %s the import',
+  async (runner, extension, fakedAt) => {
+    const check = `\nassert.equal('clock' in process.nextTick, ${fakedAt === 'before'})`
+    const text = HEADS[runner] + IMPORT + check + TESTS + WORKFLOW_TESTS + CRASH_TESTS
     const name = `${runner}.test.${extension}`
     app.write(name, extension === 'cjs' ? asCommonJs(text) : text)
     const env = { SERVER: await databaseOfFile() }
     // Jest needs this flag for any ES module.
     const flags = name === 'jest.test.mjs' ? ['--experimental-vm-modules'] : []
+    const options = fakedAt === 'before' ? ['--config', FAKE_BEFORE_LOAD] : []
     const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], ...options, name]
     const out = run('node', args, { cwd: app.folder, env })
     expect(out).toMatch(/"numPassedTests":9,|Tests +9 passed|^# pass 9$/m)
