@@ -21,7 +21,8 @@ export type RefusalCode =
   | 'unnamed-follow-up'
   | 'unstorable-value'
 
-const MAX_CAUSES = 5
+// A getter may create a new cause each time. An aggregate may have an error for each job of a batch.
+const MAX_WRAPPED = 2_000
 
 const codes = new WeakMap<object, RefusalCode>()
 
@@ -39,13 +40,25 @@ export function isRefusal(error: unknown): error is Error {
   return refusalCodeOf(error) !== undefined
 }
 
-/** The refusal that is this error or one of its causes. A handler or library may have wrapped it. */
-export function findRefusal(error: unknown, depth: number = MAX_CAUSES): Error | undefined {
-  if (isRefusal(error)) return error
+/** The refusal that is this error, or one that it wraps. A handler, a library or `Promise.any` may have done that. */
+export function findRefusal(error: unknown): Error | undefined {
+  // The loop also visits what it adds, and each error only once.
+  const errors = new Set([error])
+  for (const each of errors) {
+    if (isRefusal(each)) return each
+    if (errors.size < MAX_WRAPPED) for (const inner of wrappedBy(each)) errors.add(inner)
+  }
+  return undefined
+}
+
+function wrappedBy(error: unknown): readonly unknown[] {
   try {
-    return depth > 0 && error instanceof Error ? findRefusal(error.cause, depth - 1) : undefined
+    if (error instanceof AggregateError) return [error.cause, ...error.errors]
+    // `await using` throws a `SuppressedError`, which has these two fields.
+    const { cause, error: last, suppressed } = Object(error instanceof Error ? error : undefined)
+    return [cause, last, suppressed]
   } catch {
     // A proxy or getter has thrown.
-    return undefined
+    return []
   }
 }

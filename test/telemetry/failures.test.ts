@@ -133,3 +133,21 @@ test('of thousands of identical failures only a few are logged, followed by a co
   expect(logger.lines.at(-1)?.facts).toMatchObject({ leftOut: 2 })
   expect(clock.timers).toBe(0)
 })
+
+test('a refusal is logged after any number of failures with its error', () => {
+  const origin = { schema: 'a', prefix: '' }
+  const logger = createRecordingLogger()
+  const stop = logNotices(origin, logger)
+  const clock = createManualClock(0)
+  const events = createJobEvents(origin, clock.now)
+  const notices = createFailureNotices({ continueCommand: String, origin, clock, events })
+  const fail = (fields: object): void => {
+    const update = { error: JSON.stringify({ name: 'Error', message: 'a bad zone', ...fields }) }
+    events.emit('retried', { id: 'a', kind: 'mail', queue: 'default', run: 1, worker: 'w', update })
+  }
+  for (let index = 0; index < 8; index += 1) fail({})
+  fail({ refusal: { code: 'ambiguous-timezone', isRepeatable: true } })
+  expect(logger.lines.at(-1)?.message).toContain('refused (ambiguous-timezone)')
+  notices.close()
+  stop()
+})

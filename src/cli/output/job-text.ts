@@ -127,7 +127,7 @@ function dueText(
 ): string {
   const isSuspended = suspended === true
   if (dueAt.getTime() === LAST_INSTANT) {
-    if (waiting === 'retrying') return 'when its code is corrected'
+    if (waiting === 'retrying') return 'refused: when someone continues it'
     return isSuspended ? 'when a signal or a child wakes it' : 'when its key is free'
   }
   return `${prefix}${dueAt.toISOString()}${isSuspended ? ' at the latest' : ''}`

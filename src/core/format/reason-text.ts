@@ -51,7 +51,7 @@ export function reasonText(reason: ExplainReason, viewer?: Viewer): string {
 /** What comes before the action that continues a refused job. */
 export function continueAdvice(isRepeatable: boolean): string {
   return isRepeatable
-    ? 'Deploy corrected code, and then'
+    ? 'Its next run repeats what it did outside steps. Deploy corrected code, and then'
     : 'It or one of its steps may run only once, so check what it has done. Deploy corrected code, and then'
 }
 

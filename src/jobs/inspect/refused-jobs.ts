@@ -1,8 +1,8 @@
 // In SQL: which jobs are refused, and so wait until someone continues them (ADR 77).
 
 /**
- * The condition of the index `ready_refused`, for an alias of `ready`. It does not ask for `retry`, because the undo of a
- * cancel sets another reason. The SQL functions that merge have the same condition.
+ * The condition of the index `ready_refused`, for an alias of `ready`. It does not ask for `retry`, because a merge of
+ * 0.8.0 may have cleared the reason. The SQL functions that merge have the same condition.
  */
 export const isRefused = (row: string): string =>
   `(${row}.due_at = 'infinity' and coalesce(${row}.reason, '') not in ('suspend', 'rerun', 'line'))`

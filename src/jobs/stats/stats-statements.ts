@@ -153,7 +153,7 @@ waiting as materialized (${walked(
       count(*) filter (where ${IS_RETRYING}) as retrying,
       count(*) filter (where reason = 'pause') as paused,
       count(*) filter (where reason = 'suspend') as suspended,
-      min(due_at) filter (where ${IS_RETRYING}) as next_retry,
+      min(due_at) filter (where due_at < 'infinity' and ${IS_RETRYING}) as next_retry,
       min(due_at) filter (where due_at < 'infinity' and (${IS_SCHEDULED})) as next_scheduled`,
 )}
 ),

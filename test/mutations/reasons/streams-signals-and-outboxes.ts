@@ -49,7 +49,7 @@ export const STREAMS_SIGNALS_AND_OUTBOXES: readonly Reason[] = [
       'A row that has changed since the snapshot has a new ctid, which the update does not see.',
     conditions: {
       wake_jobs: [
-        "(r.reason = 'suspend' or r.reason = 'retry' and ( select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step') from millrace.steps w where w.job_id = r.job_id and w.outcome = 'waiting' )) is true",
+        "(r.reason = 'suspend' or r.reason = 'retry' and (r.due_at < 'infinity') is true and ( select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step') from millrace.steps w where w.job_id = r.job_id and w.outcome = 'waiting' )) is true",
         "( select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step') from millrace.steps w where w.job_id = r.job_id and w.outcome = 'waiting' ) #2",
         'w.until is not null #2',
         "bool_or(w.type <> 'step') #2",

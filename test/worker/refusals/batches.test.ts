@@ -22,7 +22,9 @@ async function drainAll(mill: TestMill, handlers: Handlers): Promise<void> {
 
 async function outcomes(mill: TestMill) {
   const inputs = async (filter: object) =>
-    (await collect(mill.jobs.list({ kind: 'row', ...filter }))).map(({ input }) => input).toSorted()
+    (await collect(mill.jobs.list({ kind: 'row', ...filter }, { order: 'oldest' }))).map(
+      ({ input }) => input,
+    )
   return {
     completed: await inputs({ state: 'completed' }),
     refused: await inputs({ waiting: 'refused' }),
@@ -69,5 +71,5 @@ test('if the batch of jobs that may run only once throws a refusal, all are refu
 
   await drainAll(mill, handlers)
 
-  expect(await outcomes(mill)).toEqual({ completed: [], refused: DELAYS.toSorted() })
+  expect(await outcomes(mill)).toEqual({ completed: [], refused: DELAYS })
 })

@@ -32,7 +32,7 @@ test('the log, jobs.explain and a finding give the kind, the mistake, its cure a
       kind: 'report',
       job: id,
       error: cure,
-      message: expect.stringMatching(`${CODE}.*${command}$`),
+      message: expect.stringMatching(`${CODE}.*${command}\`$`),
     },
   ])
   expect((await mill.jobs.explain(id)).reasons[0]).toEqual({
@@ -42,6 +42,7 @@ test('the log, jobs.explain and a finding give the kind, the mistake, its cure a
     isRepeatable: true,
     command,
   })
+  expect((await mill.jobs.stats()).total.nextRetryAt).toBeNull()
   const findings = await mill.health.attention()
   expect(findings.find(({ rule }) => rule === 'runs-refused')).toMatchObject({
     level: 'error',

@@ -116,6 +116,23 @@ test('a call on the client throws, and refuses the run only if the handler does 
   expect(await mill.jobs.get(uncaught.id)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
+test.each<[string, (call: Promise<unknown>) => Promise<unknown>]>([
+  ['Promise.any', (call) => Promise.any([Promise.reject(new Error('down')), call])],
+  [
+    'a disposer that fails',
+    async (call) => {
+      await using _connection = { [Symbol.asyncDispose]: () => Promise.reject(new Error('closed')) }
+      await call
+    },
+  ],
+])('the error of a call refuses the run also if %s has wrapped it', async (_title, wrap) => {
+  await using mill = await open()
+  const call = () => mill.enqueue(mail, undefined, { delay: TIMESTAMP })
+  await mill.enqueue(order)
+  const handlers = defineHandlers().handle(order, () => wrap(call()))
+  await expect(mill.drain(handlers)).rejects.toThrow(REFUSED)
+})
+
 test('a wrapped refusal counts too, and the advice warns of the at-most-once step that it has ended', async () => {
   await using mill = await open()
   const remind = () =>

@@ -59,6 +59,25 @@ test('no restart continues a refused job, and the command of jobs.explain contin
     expect(await t.mill.jobs.get(spared.id)).toMatchObject({ state: 'pending' })
 })
 
+async function assertKeepsWaiting(
+  kind: JobKind,
+  call: (t: ManualSetup) => Promise<unknown>,
+): Promise<void> {
+  await using t = await manualSetup()
+  await publish(t, [kind])
+  const { id } = await t.mill.enqueue(kind, 'old')
+  await visit(t, kind, wrong)
+
+  await call(t)
+  expect(await refusedIds(t.mill)).toEqual([id])
+  expect((await t.mill.jobs.explain(id)).reasons[0]).toMatchObject({ code: 'refused' })
+
+  const inputs: unknown[] = []
+  await continueRefused(t.mill)
+  await visit(t, kind, (each) => void inputs.push(each))
+  expect(inputs).toEqual(['new'])
+}
+
 describe('a call with the key of a refused job changes its input, but does not make it due', () => {
   const input = typed<string>()
   const KINDS = {
@@ -74,28 +93,12 @@ describe('a call with the key of a refused job changes its input, but does not m
     merge: (_, incoming) => ({ input: incoming.input }),
   })
 
-  async function check(kind: JobKind, call: (t: ManualSetup) => Promise<unknown>): Promise<void> {
-    await using t = await manualSetup()
-    await publish(t, [kind])
-    const { id } = await t.mill.enqueue(kind, 'old')
-    await visit(t, kind, wrong)
-
-    await call(t)
-    expect(await refusedIds(t.mill)).toEqual([id])
-    expect((await t.mill.jobs.explain(id)).reasons[0]).toMatchObject({ code: 'refused' })
-
-    const inputs: unknown[] = []
-    await continueRefused(t.mill)
-    await visit(t, kind, (each) => void inputs.push(each))
-    expect(inputs).toEqual(['new'])
-  }
-
   test.each(Object.entries({ ...KINDS, 'a merge function': merging }))('%s', (_, kind) =>
-    check(kind, (t) => t.mill.enqueue(kind, 'new')),
+    assertKeepsWaiting(kind, (t) => t.mill.enqueue(kind, 'new')),
   )
 
   test.each(Object.entries(KINDS))('%s, from SQL', (_, kind) =>
-    check(kind, (t) => addJob(t.sql, 'sync', { payload: '"new"', dedup_key: 'key' })),
+    assertKeepsWaiting(kind, (t) => addJob(t.sql, 'sync', { payload: '"new"', dedup_key: 'key' })),
   )
 })
 
@@ -137,6 +140,7 @@ test.each([
   await cancel(t, id)
   expect(await t.mill.jobs.get(id)).not.toHaveProperty('wasDueAt')
   await t.mill.jobs.retry(id, { due: 'as-before' })
+  expect(await t.mill.jobs.get(id)).toMatchObject({ waiting: 'retrying' })
   expect((await t.mill.jobs.explain(id)).reasons[0]).toMatchObject({
     mistake: 'timestamp-as-duration',
   })
@@ -182,6 +186,7 @@ test('a refused message keeps its place and its refusal through a cancel and its
   await mill.jobs.retry(id, { due: 'as-before' })
   await mill.send(hooks, 2)
   expect(await mill.drain(release(0), { for: '1h' })).toEqual([])
+  expect(await mill.jobs.get(id)).toMatchObject({ waiting: 'retrying' })
 
   await continueRefused(mill)
   await mill.drain(release(0))
