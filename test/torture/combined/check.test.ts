@@ -33,6 +33,10 @@ const outage = (entry: Partial<Entry>): Example => ({
     },
   ],
 })
+const refusing = [a.start, a.did({ what: 'refusing' })]
+const mistake = (entry: Partial<Entry>): Partial<ObservedJob> => ({
+  journal: [{ outcome: 'retried', run: 1, at: 0, error: 'it is a timestamp', ...entry }],
+})
 const childEnding = (index: number) => ({ what: 'child-ending', parent: 'a', index }) as const
 const gathered = (...values: readonly string[]): Example => ({
   features: 'workflow=gathered-children',
@@ -128,6 +132,11 @@ const VIOLATIONS: Record<string, Example> = {
   'duplicates-merge': { features: 'dedup=record', facts: [a.call, b.call] },
   'outbox-order': { features: 'handler=outbox', facts: [...overtaken, again.start] },
   'invalid-input-waits': { facts: [invalid], jobs: [{ id: 'x', state: 'dead' }] },
+  'refused-job-waits': {
+    facts: [...refusing, again.start, { what: 'continuing' }],
+    jobs: [mistake({ isRefusal: true })],
+  },
+  'refusal-is-no-failure': { facts: refusing, jobs: [mistake({})] },
   'one-lease': { facts: [a.start, again.start, a.end] },
   'one-run-per-key': { features: 'dedup=keep', facts: overlap },
   'live-is-exclusive': {
@@ -208,6 +217,22 @@ test('an outage is recorded with its cause, and repeats no at-most-once request'
   expect(violatedRules(outage({}))).not.toContain(rule)
   expect(violatedRules(outage({ error: 'RateLimited: an outage' }))).toContain(rule)
   expect(violatedRules({ features: 'retry=one-failure', facts })).toContain(rule)
+})
+
+test.each([
+  { failures: 0, entry: {}, isRight: true },
+  { failures: 0, entry: { isRefusal: true }, isRight: false },
+  { failures: 3, entry: { isRefusal: true }, isRight: true },
+  { failures: 3, entry: { isRefusal: true, failures: 4 }, isRight: false },
+  { failures: 3, entry: { outcome: 'dead' }, isRight: false },
+] as const)('a batch refuses a good job only on its last attempt: %j', (row) => {
+  const options = { failures: row.failures, failureLimit: 4, hasTimeout: false }
+  const rules = violatedRules({
+    features: 'refusal=client,handler=batch',
+    facts: [a.inBatch, a.did({ what: 'options', ...options }), b.inBatch],
+    jobs: [mistake(row.entry)],
+  })
+  expect(rules.includes('refusal-is-no-failure')).toBe(!row.isRight)
 })
 
 test('gather yields each result once, and throws only after all children have ended', () => {

@@ -10,6 +10,7 @@ import { KEY_RULES } from './rules/keys.ts'
 import { LONG_JOB_RULES } from './rules/long-jobs.ts'
 import { OUTCOME_RULES } from './rules/outcomes.ts'
 import { PROVIDER_RULES } from './rules/provider.ts'
+import { REFUSAL_RULES } from './rules/refusals.ts'
 import { SIDE_WORK_RULES } from './rules/side-work.ts'
 
 export interface Violation {
@@ -28,6 +29,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   ...GATHER_RULES,
   ...KEY_RULES,
   ...INVALID_INPUT_RULES,
+  ...REFUSAL_RULES,
   ...EXCLUSION_RULES,
   ...DECLARATION_RULES,
   ...LONG_JOB_RULES,
@@ -46,6 +48,7 @@ export function hasHappened(history: History): boolean {
   const hit = runs.find((run) => has(run, 'exposed'))
   const first = runs.find(({ job }) => job === hit?.job)
   if (hit === undefined || first === undefined) return false
+  if (trial.refusal !== 'none' && !has(history, 'refused')) return false
   return (
     EVENTS[trial.firstRun].happened(first, history) && EVENTS[trial.event].happened(hit, history)
   )

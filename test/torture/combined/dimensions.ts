@@ -48,6 +48,10 @@ export const DIMENSIONS = {
   origin: ['call', 'bulk', 'sql', 'declared', 'copy', 'follow-up'],
   /** A job that the schema rejects comes before all others, or follows the first on its key. See `invalid-input.ts`. */
   input: ['valid', 'invalid-ahead', 'invalid-behind'],
+  /** A method of `run` or a call on the client refuses another job, which waits through the event. See `refusals.ts`. */
+  refusal: ['none', 'run', 'client'],
+  /** Whether the operator cancels the refused job, and undoes that. */
+  undo: ['none', 'set'],
   /** How a deploy changes the kind after its first jobs were enqueued. See `old-release.ts`. */
   change: ['none', 'adds-queue', 'adds-limit', 'tightens-limit', 'adds-options'],
   handler: ['single', 'batch', 'outbox', 'claim'],
@@ -242,6 +246,20 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   [{ change: ['adds-limit', 'tightens-limit'] }, except('limit', 'none', 'group', 'cap-1')],
   // A replacement would move the job out of the group whose hold the operator ends.
   [{ limit: ['tenant'] }, except('event', 'long-429', 'header-429', 'unreadable-429')],
+  // Under `counts-jobs`, a refused job keeps its slot, and so stops others.
+  [
+    except('refusal', 'none'),
+    {
+      event: ['none', 'error', 'deploy', 'kill'],
+      ...except('handler', 'claim'),
+      ...except('quota', 'counts-jobs'),
+      input: ['valid'],
+      change: NONE,
+      beside: NONE,
+    },
+  ],
+  [{ refusal: ['run'] }, { handler: ['single', 'batch'] }],
+  [{ undo: ['set'] }, except('refusal', 'none')],
   // These are slow, so they meet only the features that they depend on.
   [
     { event: ['deadlock'] },
@@ -334,4 +352,7 @@ export const PINNED: readonly string[] = [
   'quota=counts-jobs,limit=group-1|queue-1,workflow=sleep|child,event=error',
   'dedup=merging-rerun,limit=tenant|cost,origin=call|bulk,acrossGroups=set',
   'event=error,dedup=replace|rerun,limit=tenant,origin=call|sql,acrossGroups=none|set',
+  'refusal=run,dedup=debounce,origin=call|sql',
+  'refusal=client,handler=batch,retry=failures|one-failure',
+  'refusal=client,handler=outbox,undo=set,event=deploy',
 ]

@@ -24,6 +24,7 @@ import {
 import type { TrialKind } from './kinds.ts'
 import { applyPatch, requestPatch } from './patches.ts'
 import { checkReceipts } from './receipts.ts'
+import { provokeRefusal } from './refusals.ts'
 import { receiveVotes } from './signals.ts'
 
 export const EFFECTS_TABLE = 'create table effects (job text, run int, position serial)'
@@ -33,8 +34,8 @@ type Hit = (query?: Query) => Promise<void> | void
 
 /**
  * The handler of every generated kind. It works through four items. The first run ends before item
- * 1, a workflow waits before item 2, and item 3 has the lock, the transaction and the event. With
- * `hit=first`, item 0 has those, and the first run ends before it.
+ * 1, a refusal and a workflow's wait come before item 2, and item 3 has the lock, the transaction and
+ * the event. With `hit=first`, item 0 has those, and the first run ends before it.
  */
 export async function handle(application: RunningApplication, work: Work): Promise<Outcome> {
   const { id, number, input, signal, state, batch } = work
@@ -70,6 +71,7 @@ async function workThroughItems(attempt: Attempt): Promise<Outcome> {
       if (trial.firstRun === 'pause') return 'pause'
       await EVENTS[trial.firstRun].inHandler?.(attempt)
     }
+    if (item === 2 && trial.refusal !== 'none') await provokeRefusal(attempt)
     if (item === 2) await waitInWorkflow(attempt)
     const isHit = item === eventItem(trial) && isSubject(attempt)
     if (isHit && (trial.event === 'pause' || trial.event === 'restart')) {

@@ -51,6 +51,8 @@ export interface Entry {
   readonly run?: number | undefined
   readonly claimedAt?: number | undefined
   readonly error?: string | undefined
+  /** The job has waited since then for someone to continue it. */
+  readonly isRefusal?: boolean
   /** Those of the job after this run, if it runs again. */
   readonly failures?: number | undefined
 }
@@ -118,6 +120,7 @@ export function entryOf(entry: JournalEntry): Entry {
     run: 'run' in entry ? entry.run : undefined,
     claimedAt: run?.startedAt.getTime(),
     error: error === null ? undefined : `${error.name}: ${error.message}`,
+    isRefusal: error?.refusal !== undefined,
     failures: 'failures' in entry ? entry.failures : undefined,
   }
 }

@@ -36,7 +36,7 @@ export type RunFact =
   | { readonly what: 'locked' | 'unlocking'; readonly token: number }
   | { readonly what: 'locking' | 'waiting' | 'waited' | 'caught' | 'returned' | 'abandoned' }
   | { readonly what: 'patched'; readonly value: boolean }
-  | { readonly what: 'unpatched' | 'step-failed' | 'restarting' }
+  | { readonly what: 'unpatched' | 'step-failed' | 'restarting' | 'refusing' }
   /** The shutdown of its worker began after `since`. */
   | { readonly what: 'stopping'; readonly since: number }
   /** `hasLock`: the run has taken its lock, and the lock's signal has not aborted. */
@@ -67,7 +67,9 @@ export type OperatorFact =
   /** The job waits for something that the invalid job holds. */
   | { readonly what: 'blocked'; readonly job: string; readonly holds: 'slot' | 'key' }
   | { readonly what: 'cancelling' | 'cancelled' | 'retrying' | 'skipping'; readonly job: string }
-  | { readonly what: 'proceed' | 'held' | 'event-over' | 'drained' }
+  /** The operator has seen that the job is refused. */
+  | { readonly what: 'refused'; readonly job: string }
+  | { readonly what: 'continuing' | 'proceed' | 'held' | 'event-over' | 'drained' }
   /** Side work has finished a wait, so its wave has not stalled. */
   | { readonly what: 'progressed' }
   /** The new release has replaced the old one. */

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { GiveUp } from 'millrace'
+import { GiveUp, InvalidOptionError } from 'millrace'
 import type { JobHandle, Run } from 'millrace'
 import { logFailure } from './attempt.ts'
 import type { Application, RunningApplication } from './attempt.ts'
@@ -47,6 +47,7 @@ export function register(shared: Application, shutdown: AbortSignal): void {
           const outcomes = await Promise.allSettled(all)
           const bad = outcomes.find((outcome) => outcome.status === 'rejected')?.reason
           if (trial.event === 'always-error' && bad instanceof PlannedError) throw bad
+          if (trial.refusal === 'client' && bad instanceof InvalidOptionError) throw bad
           return outcomes
         },
         {

@@ -6,7 +6,7 @@ import type { Operator } from './operator.ts'
 
 const VOTES = [1, 2]
 
-/** Sends each vote twice to every job that begins to wait: once from TypeScript and once from SQL. */
+/** Sends each vote twice to every job that is refused or begins to wait: once from TypeScript and once from SQL. */
 export async function sendVotes(operator: Operator, driving: Promise<void>): Promise<void> {
   const { trial, mill, pool, member, log, until } = operator
   if (trial.workflow !== 'signals') return
@@ -15,7 +15,8 @@ export async function sendVotes(operator: Operator, driving: Promise<void>): Pro
   let isOver = false
   void Promise.allSettled([driving]).then(() => (isOver = true))
   await until(async () => {
-    for (const { job, run } of only(log.facts(), 'waiting')) {
+    const refused = only(log.facts(), 'refused').map(({ job }) => ({ job, run: 0 }))
+    for (const { job, run } of [...refused, ...only(log.facts(), 'waiting')]) {
       // A restart uses up the votes that the job has read, and keeps their ids.
       const restarts = only(log.facts(), 'restarting').filter(
         (fact) => fact.job === job && fact.run < run,

@@ -11,6 +11,7 @@ import { skipHaltedKeys } from './messages.ts'
 import { applyChange, startOldWorker } from './old-release.ts'
 import type { Operator } from './operator.ts'
 import { readOutput } from './reader.ts'
+import { addRefusedJob, continueRefusedJobs } from './refusals.ts'
 import { runSideWork } from './side-work.ts'
 import { sendVotes } from './signals.ts'
 
@@ -58,6 +59,7 @@ async function drive(operator: Operator, oldJob?: Promise<string>): Promise<void
   const old = await oldJob
   if (old !== undefined) log.emit({ what: 'deployed' })
   if (trial.input === 'invalid-ahead') await addInvalidJob(operator)
+  if (trial.refusal !== 'none') await addRefusedJob(operator)
   const first =
     old === undefined
       ? operator.call(SUBJECT)
@@ -71,6 +73,7 @@ async function drive(operator: Operator, oldJob?: Promise<string>): Promise<void
     readOutput(operator, job),
     readOutput(operator, job, 3),
   ])
+  if (trial.refusal !== 'none') await continueRefusedJobs(operator)
   await operator.untilEnded({ kind: trial.name })
   log.emit({ what: 'drained' })
   // The event must have left the key, the limit and the lock usable.

@@ -70,7 +70,7 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       if (first.revision !== second.revision || (isMerged && first.key === 'late')) continue
       const isSaved = ['paused', 'retried'].includes(first.entry?.outcome ?? '')
       const ends =
-        isSaved && !has(first, 'aborted')
+        isSaved && !has(first, 'aborted') && !first.entry?.isRefusal
           ? (['failing', 'limited', 'provider-down', 'pausing'] as const)
           : []
       for (const { item } of only(first.facts, 'checkpointed', ...ends)) {

@@ -105,7 +105,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
     for (const { id, journal } of jobs) {
       const entries = journal.filter(({ outcome }) => outcome !== 'merged')
       for (const [index, entry] of entries.entries()) {
-        if (entry.outcome !== 'retried' || isRejection(entry)) continue
+        if (entry.outcome !== 'retried' || isRejection(entry) || entry.isRefusal) continue
         // An outage waits for its hold, which began before this entry.
         if (entry.error?.startsWith(PROVIDER_ERROR)) continue
         const waitedMs = (entries[index + 1]?.claimedAt ?? Infinity) - entry.at

@@ -26,6 +26,7 @@ import type { Trial } from '../kinds.ts'
 import { only } from '../log.ts'
 import { isolationViolations, wasInterrupted } from './isolation.ts'
 import { hasDatabaseError, isPutBack, mayFailInOutage } from './outage-failures.ts'
+import { endedWithMistake } from './refusals.ts'
 
 /** Whether jobs run, and how they end. */
 export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
@@ -73,6 +74,7 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
     for (const run of history.runs) {
       const previous = previousRun(history, run)
       if (previous === undefined || has(previous, 'pausing', 'limited')) continue
+      if (previous.entry?.isRefusal) continue
       // A workflow is replayed after a wait, and to receive the failure of a step that timed out.
       const isReplay =
         previous.entry?.outcome === 'paused'
@@ -93,7 +95,9 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
     for (const job of history.jobs) {
       const runs = runsOf(history, job.id)
       const lost = new Set(job.journal.filter(isCrash).map(({ run }) => run)).size
-      const failed = countEntries(job, 'retried', 'dead') + (crashes === Infinity ? lost : 0)
+      const refused = job.journal.filter(({ isRefusal }) => isRefusal).length
+      const failed =
+        countEntries(job, 'retried', 'dead') - refused + (crashes === Infinity ? lost : 0)
       const mayDie =
         failed >= failures || lost >= crashes || runs.some((run) => has(run, 'giving-up'))
       if (job.state === 'dead' && !mayDie) yield `${job.id} is dead below its limits`
@@ -232,7 +236,10 @@ function* graceViolations({ workflow }: Trial, run: ObservedRun): Iterable<strin
   }
 }
 
-function hasFailed({ entry, isLost }: ObservedRun): boolean {
+/** `refusal-is-no-failure` judges the error of a refusal. */
+function hasFailed(run: ObservedRun): boolean {
+  const { entry, isLost } = run
+  if (endedWithMistake(run)) return false
   return !isLost && (entry?.outcome === 'retried' || entry?.outcome === 'dead')
 }
 
