@@ -32,13 +32,12 @@ export async function addRefusedJob(operator: Operator): Promise<void> {
 }
 
 async function cancelAndUndo(operator: Operator, job: string): Promise<void> {
-  const { mill, log, calls } = operator
+  const { mill, calls } = operator
   await calls.once(() => mill.jobs.cancel(job))
   // The retry of a workflow needs its hook to have ended, and then `force`.
   const record = await calls.retry(() => mill.jobs.get(job))
   if (record?.state === 'cancelled' && record.hook !== undefined)
     await operator.untilEnded({ id: record.hook })
-  log.emit({ what: 'retrying', job })
   await calls.once(() => mill.jobs.retry(job, { due: 'as-before', force: true }))
 }
 

@@ -37,6 +37,7 @@ const REGRESSIONS = [
   'event=error,calls=after,input=invalid-behind,dedup=replace',
   'input=invalid-behind,dedup=merge,limit=queue-1',
   'hit=first,workflow=sleep,steps=lacks-patch',
+  'refusal=client,undo=set,dedup=rerun,workflow=sleep',
 ]
 
 test('fixed bugs stay fixed, and each expected failure still occurs', OPTIONS, async () => {
