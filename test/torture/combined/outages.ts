@@ -38,6 +38,9 @@ export const DIRECT_CALLS: Calls = { retry: (work) => work(), once: (work) => wo
 export const CONNECTION_ERROR: RegExp =
   /connection|ECONN|EPIPE|the database system is|on at least one active node/i
 
+// A call right after an outage may share an attempt to connect that began during it, and get its error.
+const SHARED_ATTEMPT_MS = 1_000
+
 // Most prepared transactions end before a crash could hit them.
 const COMMITS = `select from pg_prepared_xacts where prepared < now() - interval '20 ms'
   union all select from pg_stat_activity where wait_event = 'PgSleep' and query = 'commit'`
@@ -58,7 +61,8 @@ export function createOutages(commitWaitMs: number): Outages {
       } catch (error) {
         const isTransient =
           error instanceof DatabaseError ? error.retryable : CONNECTION_ERROR.test(String(error))
-        if (!isTransient || !overlapsAny(spans, { from, to: now() })) throw error
+        if (!isTransient || !overlapsAny(spans, { from: from - SHARED_ATTEMPT_MS, to: now() }))
+          throw error
         await pause(500)
       }
     }
