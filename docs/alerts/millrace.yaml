@@ -36,13 +36,13 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Work in {{ $labels.queue }} has waited too long for another job'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}Work in {{ $labels.queue }} has waited too long for another job or a rate limit'
       - alert: MillraceAlwaysRateLimited
         expr: millrace_findings{rule="always-rate-limited"}
         for: 15m
         labels: { severity: page }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The queue {{ $labels.queue }} or one of its groups is always rate limited, and completes nothing'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The queue {{ $labels.queue }} or one of its groups or kinds is always rate limited, and completes nothing'
       - alert: MillraceBacklogGrows
         expr: millrace_findings{rule="backlog-grows"}
         for: 15m

@@ -31,6 +31,7 @@ export function facts(
     waitingForLimits: new Set(),
     stopped: [],
     rateLimited: [],
+    rateLimitedJobs: [],
     claimers: createClaimers({ workers, running, completed, aliveAfter: NOW - 2 * MINUTE }),
     runs: [],
     lateSchedules: [],

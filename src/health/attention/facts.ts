@@ -29,6 +29,8 @@ import { readFailingKinds } from './failing-kinds.ts'
 import type { FailingKind } from './failing-kinds.ts'
 import { groupsWithJobs, rateLimitedQueues } from './hold-statements.ts'
 import type { RateLimitedRow } from './hold-statements.ts'
+import { rateLimitedJobs } from './rate-limit-statements.ts'
+import type { RateLimitedJobRow } from './rate-limit-statements.ts'
 import { findHiddenKinds } from '../../jobs/stats/hidden-kinds.ts'
 import { idPrefixAt } from '../../core/id.ts'
 import { isQuietAfterFailures } from './failure-rate.ts'
@@ -75,6 +77,8 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   /** Paused groups that have due jobs, and long holds. */
   readonly stopped: readonly StoppedRow[]
   readonly rateLimited: readonly RateLimitedRow[]
+  /** The longest wait comes first. */
+  readonly rateLimitedJobs: readonly RateLimitedJobRow[]
   readonly claimers: Claimers
   /** Live workers whose logins the database refuses. */
   readonly failedLogins: readonly FailedLoginRow[]
@@ -280,6 +284,7 @@ async function readQueueFacts(runner: Runner, now: number) {
         })
       : [],
     rateLimited: isRestricted ? await runner.run(rateLimitedQueues, {}) : [],
+    rateLimitedJobs: await runner.run(rateLimitedJobs, {}),
     growing: isLargeBacklog(due, now)
       ? await runner.run(statements.growingQueues, {
           since: ago(BACKLOG_WINDOW_MS),

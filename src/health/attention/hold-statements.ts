@@ -19,23 +19,23 @@ export interface RateLimitedRow {
 }
 
 // Longer than the wait for an hourly quota.
-const MAX_IDLE_MS = 2 * 3_600_000
+export const MAX_IDLE_MS: number = 2 * 3_600_000
 const IDLE_SINCE = `$now::text::timestamptz - interval '${MAX_IDLE_MS} ms'`
 const MAX_HOLDS = 50
 const MAX_GROUPS = 50
 const MAX_PENDING_JOBS = 2_000
 const MAX_ENTRIES = 200
 
-const hasCompleted = (queue: string, since: string): string => `(
+export const hasCompleted = (queue: string, since: string, kind?: string): string => `(
       select true
       from (
-        select at, queue, completed from millrace.rollups
+        select at, queue, kind, completed from millrace.rollups
         union all
-        select at, queue, completed from millrace.rollup_minutes
+        select at, queue, kind, completed from millrace.rollup_minutes
         union all
-        select at, queue, completed from millrace.rollup_hours
+        select at, queue, kind, completed from millrace.rollup_hours
       ) r
-      where r.at >= ${since} and r.queue = ${queue} and r.completed > 0
+      where r.at >= ${since} and r.queue = ${queue} and r.completed > 0${kind === undefined ? '' : ` and r.kind = ${kind}`}
       limit 1
     ) is true`
 

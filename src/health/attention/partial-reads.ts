@@ -7,6 +7,7 @@ const OPTIONAL_READS: ReadonlyMap<string, string> = new Map([
   ['due_jobs', 'the waiting jobs'],
   ['growing_queues', 'the growth of backlogs'],
   ['rate_limited_queues', 'the rate-limited runs'],
+  ['rate_limited_jobs', 'the rate-limited jobs'],
   ['long_runs', 'the long runs'],
   ['recent_runs', 'the failed runs'],
   ['failing_jobs', 'the jobs that keep failing'],

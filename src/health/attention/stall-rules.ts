@@ -39,7 +39,9 @@ export function withStalls(
   }
   const named = new Set([
     ...stalls.flatMap(({ job }) => job.lineage),
-    ...others.flatMap((each) => (hasRule(each, 'schedule-blocked') ? each.job : [])),
+    ...others.flatMap((each) =>
+      hasRule(each, 'schedule-blocked', 'blocked-too-long') ? each.job : [],
+    ),
   ])
   // A blocker that is due only waits for a worker, which the rules for due jobs may have reported.
   const lateQueues = new Set(
@@ -66,7 +68,8 @@ export function withStalls(
     const message = `${finding.message} The target of this queue is ${formatAge(targetOf(queue) ?? 0)}.`
     findings.push({ ...finding, message })
   }
-  return [...findings, ...blockedKeys(facts, findings)]
+  // The `blocked-too-long` of a rate limit is among `others`. It has another cause, and must not hide a hung run.
+  return [...findings, ...blockedKeys(facts, findings.slice(others.length))]
 }
 
 /** One finding for each queue that has none about blocked work yet. */

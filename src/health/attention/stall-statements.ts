@@ -20,12 +20,12 @@ const MAX_BLOCKERS = 1_000
 const MAX_KEYS = 100_000
 
 /** One row if the job is pending or running. A pause of its queue or group explains any wait, so it has none then. */
-const activeJob = (id: string): string => `(
+export const activeJob = (id: string): string => `(
     select a.*
     from (
-      (select r.job_id, r.kind, r.queue, r.slot, r.dedup_key, r.failures, r.due_at, null::timestamptz as started_at from ${readyRow(id)})
+      (select r.job_id, r.kind, r.queue, r.slot, r.dedup_key, r.run, r.failures, r.due_at, null::timestamptz as started_at from ${readyRow(id)})
       union all
-      (select l.job_id, l.kind, l.queue, l.slot, l.dedup_key, l.failures, null, l.started_at from millrace.leases l where l.job_id = ${id} limit 1)
+      (select l.job_id, l.kind, l.queue, l.slot, l.dedup_key, l.run, l.failures, null, l.started_at from millrace.leases l where l.job_id = ${id} limit 1)
     ) a
     where (
       select true from millrace.queues q where q.queue in (a.queue, ${sqlQueueOf('a.queue')}) and q.paused_at is not null limit 1
