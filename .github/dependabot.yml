@@ -7,6 +7,7 @@ updates:
       - /site
       - /test/libraries
       - /test/database/drivers/internals
+      - /test/limits/clients
       - /test/runners
       - /test/recipes/drizzle-kit
       - /test/recipes/msw

@@ -1,6 +1,7 @@
+import { constants } from 'node:os'
 import { describe, expect, test } from 'vitest'
 import { circuitBreaker, defineHandlers, defineJob } from '../../src/index.ts'
-import { runHandler } from '../../src/testing/index.ts'
+import { isOutage } from './default-breaker.ts'
 import { openMill } from './provider.ts'
 
 const call = defineJob('call', { queue: 'provider', retry: { failures: 10 } })
@@ -19,16 +20,16 @@ class APIConnectionError extends Error {}
 class APIConnectionTimeoutError extends APIConnectionError {}
 const openAi = (code: string): Error =>
   new APIConnectionError('Connection error.', { cause: fetchFailed(code) })
-
-async function isOutage(thrown: unknown): Promise<boolean> {
-  const breaker = circuitBreaker({ threshold: 1 })
-  const handlers = defineHandlers().handle(call, (_input, run) =>
-    breaker(run, () => Promise.reject(thrown)),
-  )
-  return (await runHandler(handlers, call)).error?.outageUntil !== undefined
-}
+const smtp = (code: string, command: string, fields: object = {}): Error =>
+  errorWith({ code, command, ...fields })
+const grpc = (code: number, details = 'failed'): Error => errorWith({ code, details, metadata: {} })
+const aiSdk = (statusCode: number): Error =>
+  errorWith({ name: 'AI_RetryError', lastError: errorWith({ statusCode }) })
+const inBody = (code: string, message: string): Error =>
+  errorWith({ code, response: { status: 200 } }, message)
 
 // The errors of Node 24, Bun 1.5, axios 1.23, Stripe 23, OpenAI 6 and AWS 3 have these shapes.
+// breaker-clients.long.test.ts checks the others with the real libraries.
 describe('isDown', () => {
   test.each([
     ['fetch, refused', fetchFailed('ECONNREFUSED')],
@@ -49,6 +50,18 @@ describe('isDown', () => {
     ['AWS, timeout', errorWith({ name: 'TimeoutError', code: 'ETIMEDOUT' })],
     ['AWS, cut in the body', aws(200, 'ECONNRESET')],
     ['AWS, 503', aws(503)],
+    ['axios, cut in the body', inBody('ERR_BAD_RESPONSE', 'stream has been aborted')],
+    ['got, cut in the body', inBody('ERR_HTTP_CONTENT_LENGTH_MISMATCH', 'mismatch')],
+    ['nodemailer, refused', smtp('ESOCKET', 'CONN', { originalCode: 'ECONNREFUSED' })],
+    [
+      'an older nodemailer, refused',
+      smtp('ESOCKET', 'CONN', { errno: -constants.errno.ECONNREFUSED }),
+    ],
+    ['nodemailer, closed', smtp('ECONNECTION', 'CONN')],
+    ['nodemailer, 421', smtp('EENVELOPE', 'MAIL FROM', { responseCode: 421 })],
+    ['gRPC, UNAVAILABLE', grpc(14)],
+    ['gRPC, DEADLINE_EXCEEDED', grpc(4)],
+    ['the AI SDK, 503', aiSdk(503)],
     ['a cause of your own error', new Error('no label', { cause: stripe('ECONNRESET') })],
   ])('accepts %s', async (_title, thrown) => {
     expect(await isOutage(thrown)).toBe(true)
@@ -63,6 +76,20 @@ describe('isDown', () => {
     ['Stripe, 500', errorWith({ type: 'StripeAPIError', statusCode: 500 })],
     ['OpenAI, 429', errorWith({ status: 429 })],
     ['AWS, 500', aws(500)],
+    ['axios, invalid JSON', inBody('ERR_BAD_RESPONSE', 'Unexpected end of JSON input')],
+    ['nodemailer, a rejected recipient', smtp('EENVELOPE', 'RCPT TO', { responseCode: 550 })],
+    ['nodemailer, closed with 554', smtp('ECONNECTION', 'CONN', { responseCode: 554 })],
+    [
+      'nodemailer, a wrong TLS setting',
+      smtp('ESOCKET', 'CONN', { originalCode: 'ERR_SSL_WRONG_VERSION_NUMBER' }),
+    ],
+    ['gRPC, INVALID_ARGUMENT', grpc(3)],
+    ['an unrelated error with the code 14', errorWith({ code: 14, codeName: 'TypeMismatch' })],
+    ['an unrelated error with the code 4', errorWith({ code: 4, details: 'exit status' })],
+    ['an unrelated error with the responseCode 421', errorWith({ responseCode: 421 })],
+    ['the AI SDK, 429', aiSdk(429)],
+    ['an unknown host, in nodemailer', smtp('EDNS', 'CONN', { originalCode: 'ENOTFOUND' })],
+    ['an unknown host, in gRPC', grpc(14, 'Name resolution failed for target dns:typo')],
     ['an unknown host', fetchFailed('ENOTFOUND')],
     ['an unknown host, in OpenAI', openAi('ENOTFOUND')],
     ['an unknown host, in Stripe', stripe('ENOTFOUND')],
