@@ -176,16 +176,19 @@ export class LeaseLostError extends MillraceError {
   }
 }
 
-/** The run exceeded the job's `timeout`. This counts as a failure. */
+/** The run exceeded the job's `timeout`, or its default. This counts as a failure. */
 export class RunTimeoutError extends MillraceError {
   readonly code = 'RUN_TIMEOUT'
   /** The id of the job. */
   readonly id: string
   readonly timeoutMs: number
 
-  constructor(id: string, timeoutMs: number) {
+  constructor(id: string, timeoutMs: number, isDefault: boolean = false) {
+    const origin = isDefault
+      ? ' That is the default for a job that blocks a key, a limit or a schedule, and sets no `timeout`.'
+      : ''
     super(
-      `job ${id} ran longer than its timeout of ${timeoutMs} ms. Find out what it waited for, such as a database lock or a slow service. Only if the work itself takes this long, allow more time or split it.`,
+      `job ${id} ran longer than its timeout of ${timeoutMs} ms.${origin} Find out what it waited for, such as a database lock or a slow service. Only if the work itself takes this long, allow more time or split it.`,
     )
     this.id = id
     this.timeoutMs = timeoutMs

@@ -25,7 +25,7 @@ export interface Delivery {
    * Aborts on shutdown, cancellation or timeout, or when another worker has taken over the message.
    */
   readonly signal: AbortSignal
-  /** When the `timeout` of this attempt expires; null without one. */
+  /** When this attempt times out. Null without a `timeout`, a key or a concurrency limit. */
   readonly deadline: Date | null
   /** Stores a string of at most 8 kB in the record of this attempt. */
   note(text: string): void

@@ -121,7 +121,7 @@ free as materialized (
 ${RELEASED}`,
   )
 
-/** A run without a timeout for which a job of its key has waited long. It may never end. */
+/** A run that sets no timeout, and for which a job of its key has waited long. It may take hours. */
 export interface KeyBlockerRow {
   readonly job_id: string
   readonly kind: string

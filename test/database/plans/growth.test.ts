@@ -29,6 +29,7 @@ const SCANS: Readonly<Record<string, string>> = {
   renew_expired_lease: 'only after an outage; plans.test.ts checks that it reads by primary key',
   holders_of_signal: 'only the dashboard sends it; plans.test.ts checks that it reads by key',
   keep_error_after_transaction: 'only after such an error; it updates one row by primary key',
+  skipping_schedule: 'only after a run of 12 hours; it reads two rows by primary key',
   check_and_lock: 'its only read is the text of lock_lease',
   'stray_leases on leases': 'only after a lost response; an index by worker would slow every claim',
   'include_running_jobs on leases':

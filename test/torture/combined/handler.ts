@@ -44,7 +44,9 @@ export async function handle(application: RunningApplication, work: Work): Promi
   const patch = requestPatch(application, work)
   emit({ what: 'started', ...input, item: state.carry.item, batch, inputId: work.run?.inputId })
   const { queue, group, deadline, failures, failureLimit } = work.options
-  emit({ what: 'options', queue, group, failures, failureLimit, hasTimeout: Boolean(deadline) })
+  // The default of 12 hours must not pass for a declared timeout.
+  const hasTimeout = Number(deadline ?? Infinity) < Date.now() + 6 * 3_600_000
+  emit({ what: 'options', queue, group, failures, failureLimit, hasTimeout })
   const onAbort = (): void => emit({ what: 'aborted', ...describe(signal.reason) })
   if (signal.aborted) onAbort()
   signal.addEventListener('abort', onAbort)
