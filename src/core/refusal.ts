@@ -12,6 +12,7 @@ export type RefusalCode =
   | 'missing-await'
   | 'missing-due'
   | 'missing-group'
+  | 'missing-overlap'
   | 'missing-prefix'
   | 'missing-result'
   | 'missing-scope'

@@ -95,7 +95,9 @@ export async function planSchedule(old: OldSchedule, rules: Rules): Promise<Sche
   if (plan.halts !== undefined) return stay('a schedule cannot send to an outbox')
   try {
     const { own, notes } = ownTiming(old.timing)
-    const { catchUp, overlap, endAt, maxJobs } = old
+    const { catchUp, endAt, maxJobs } = old
+    // Unless it has skipped, the old queue has created a job for each time. A job with a key keeps the default for that key.
+    const overlap = old.overlap ?? (plan.job.keyed === null ? 'allow' : undefined)
     const options = { ...own, kind: plan.kind, catchUp, overlap, endAt, maxJobs }
     const registration = await prepareSchedule(old.name, options, { prepareJob: () => plan.job })
     const { timing } = registration.settings

@@ -9,7 +9,8 @@ import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
 import type { InputOf, JobKind } from '../jobs/define/kind.ts'
 import type { StampedOptions } from '../jobs/define/stamped-options.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
-import { STAMPED_OPTIONS } from '../jobs/define/stamped-options.ts'
+import { replacesDefaultRetry } from '../jobs/define/policy.ts'
+import { readOptions, STAMPED_OPTIONS } from '../jobs/define/stamped-options.ts'
 import type { CatchUp } from './record.ts'
 import { readTiming } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
@@ -65,9 +66,15 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
      */
     catchUp?: CatchUp | undefined
     /**
-     * Whether jobs of this schedule may overlap. With `'skip'`, the schedule does not fire while
-     * its last job is pending or running. Default: `'allow'`, but `'skip'` if the jobs have a
-     * dedup key with no `scope`, `throttle` or `debounce`, and `merge` is `'replace'`.
+     * Whether the schedule fires while its last job is pending or running.
+     *
+     * - `'skip'`: it does not. For a sweep, where the next job makes up for a missed one.
+     * - `'allow'`: it does. For a handler that needs every time.
+     *
+     * Required if the schedule can fire twice within seven hours, unless it has `catchUp: { all }`,
+     * or it or its kind has a dedup key, or a `retry` with `failures` or `backoff`. Otherwise the
+     * default is `'allow'`, but `'skip'` if the jobs have a dedup key with no `scope`, `throttle` or
+     * `debounce`, and `merge` is `'replace'`.
      */
     overlap?: 'allow' | 'skip' | undefined
   } & (undefined extends InputOf<K>
@@ -83,7 +90,11 @@ export interface ScheduleSettings {
   /** Checked later, when the job is prepared. */
   readonly input: unknown
   readonly stamped: EnqueueOptions
+  /** The call replaces the default retry. */
+  readonly setsRetry: boolean
   readonly catchUp: number
+  /** `catchUp` is `{ all }`. The number does not show that for `{ all: 1 }`. */
+  readonly catchesUpAll: boolean
   readonly skipsOverlap: boolean | undefined
 }
 
@@ -100,7 +111,9 @@ export function readScheduleOptions(options: object): ScheduleSettings {
     maxJobs: readMaxJobs(checked['maxJobs']),
     input: checked['input'],
     stamped: stampedIn(checked),
+    setsRetry: replacesDefaultRetry(readOptions({ retry: checked['retry'] })),
     catchUp: readCatchUp(checked['catchUp']),
+    catchesUpAll: typeof checked['catchUp'] === 'object',
     skipsOverlap: readOverlap(checked['overlap']),
   }
 }

@@ -311,8 +311,8 @@ export const CASES: Readonly<Record<string, Case>> = {
   'replacement of a schedule': {
     rows: schedules(),
     changed: ['a'],
-    api: ['schedule', (t) => t.mill.schedule('a', { kind: mail, every: '1h' })],
-    command: 'schedules set a mail --every 1h',
+    api: ['schedule', (t) => t.mill.schedule('a', { kind: mail, every: '1h', overlap: 'allow' })],
+    command: 'schedules set a mail --every 1h --no-skip-overlap',
   },
   'prune of schedules': {
     rows: schedules(),

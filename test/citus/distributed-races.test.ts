@@ -237,7 +237,7 @@ test('a step cancels its own job, and sets a schedule that fires', async () => {
     .handle(leave, async (_, run) => {
       await run.transaction('leave', async (tx) => {
         await tx.jobs.cancel(run.id)
-        await tx.schedule('tick', { every: '1s', kind: tick })
+        await tx.schedule('tick', { every: '1s', kind: tick, overlap: 'allow' })
       })
       await run.sleep('rest', '1h')
     })

@@ -108,7 +108,8 @@ const WRITERS: Record<string, (call: Call) => Promise<unknown>> = {
   'a signal': ({ mill, tx, id }) => mill.in(tx).signal(ship, id, 'paid', 1),
   'an event': ({ mill, tx }) => mill.in(tx).publish(sales, 1),
   'a message': ({ mill, tx }) => mill.in(tx).send(updates, 1),
-  'a schedule': ({ mill, tx, id }) => mill.in(tx).schedule(id, { kind: ship, every: '1h' }),
+  'a schedule': ({ mill, tx, id }) =>
+    mill.in(tx).schedule(id, { kind: ship, every: '1h', overlap: 'allow' }),
   'a hook': async ({ mill, tx }) => mill.in(tx).jobs.cancel((await mill.enqueue(hooked)).id),
   'the cancel of a running job': async ({ mill, tx, id }) => {
     const kind = defineJob(`running${id}`)

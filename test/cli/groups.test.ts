@@ -23,7 +23,7 @@ async function setup(tenants: readonly string[]) {
 test('enqueue and schedules set take a group and a cost', { tags: ['slow'] }, async () => {
   const { run, records, url, schema } = await setup([])
   const [id] = (await run('enqueue sync -q sync --group acme --cost 7')).out.split(' ')
-  await run('schedules set hourly sync --every 1h -q sync --group bolt --cost 8')
+  await run('schedules set hourly sync --every 1h --skip-overlap -q sync --group bolt --cost 8')
   await run('schedules run hourly')
   expect((await run(`jobs show ${id}`)).out).toMatch(/^queue +sync\ngroup +acme$/m)
   expect((await run('schedules list')).out).toMatch(
@@ -112,7 +112,7 @@ test(
     const { ids, run, records } = await setup([group])
     const option = `--group=${group}`
     const results = [
-      await run('schedules set hourly sync --every 1h', option),
+      await run('schedules set hourly sync --every 1h --skip-overlap', option),
       await run('queues pause sync', option),
       await run('queues pause other', option),
       await run('queues limit sync --concurrency 1', option),

@@ -88,7 +88,7 @@ test(
       everyMs: 600_000,
       catchUp: { all: 3 },
     })
-    await mill.schedule('odd', { every: 90_500, kind: visit })
+    await mill.schedule('odd', { every: 90_500, kind: visit, overlap: 'allow' })
     expect((await run(['list'])).out).toMatch(/every 90500ms .*\noften +visit +every 10m /)
     for (const wrong of [
       [],
@@ -133,4 +133,15 @@ test('lists, commands and the dashboard show the start as the next time', async 
   )
   const next = [1, 2, 3, 4, 5].map((day) => `2100-01-0${day}T08:00:00.000Z`)
   expect((await boardOf(mill).get('api/schedules')).json).toMatchObject({ schedules: [{ next }] })
+})
+
+test('schedules set asks a frequent schedule for one of its two flags', async () => {
+  const { run, mill } = await setup()
+  await using _mill = mill
+  const often = ['set', 'often', 'visit', '--every', '10m']
+  const { code, err } = await run([...often, '--catch-up', '1'])
+  expect(code).toBe(2)
+  expect(err).toMatch(/\nFor a sweep, .* --skip-overlap\.\nFor a handler .* --no-skip-overlap\.\n/)
+  await run([...often, '--no-skip-overlap'])
+  expect(await mill.schedules.list()).toMatchObject([{ overlap: 'allow', catchUp: 'last' }])
 })

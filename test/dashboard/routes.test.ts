@@ -39,7 +39,12 @@ beforeAll(async () => {
   const worker = mill.worker({ queues: ['*'] }).use(handlers)
   await worker.start()
   await Promise.all([mill.jobs.wait(dead), mill.jobs.wait(done)])
-  await mill.schedule('nightly "1"', { every: '1h', kind: report, input: { token: 't' } })
+  await mill.schedule('nightly "1"', {
+    every: '1h',
+    kind: report,
+    input: { token: 't' },
+    overlap: 'allow',
+  })
   await mill.publish(orders, { order: 1, secret: 's' })
   await mill.streams.read(orders)
   await worker.stop()

@@ -52,7 +52,12 @@ test.skipIf(NATIVE === '')(
     const url = await server.createDatabase('shop')
     const folder = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
     const first = await start(url)
-    await first.mill.schedule('hourly', { every: '1h', kind: quick, input: 'scheduled' })
+    await first.mill.schedule('hourly', {
+      every: '1h',
+      kind: quick,
+      overlap: 'allow',
+      input: 'scheduled',
+    })
     await first.mill.publishMany(orders, [{ data: 'one' }, { data: 'two' }])
     expect(await offsets(first.mill, 2)).toEqual([
       ['one', 1],

@@ -59,7 +59,7 @@ test('schedules with the same name fire in their own members', { tags: ['slow'] 
   const kind = defineJob('sweep', { input: typed<string>() })
   const seen = new Set<string>()
   for (const [input, mill] of Object.entries({ acme, globex }))
-    await mill.schedule('sweep', { every: '1s', kind, input })
+    await mill.schedule('sweep', { every: '1s', kind, input, overlap: 'allow' })
   await fleet
     .worker()
     .handle(kind, (input, run) => void seen.add(`${run.member} ${input}`))

@@ -20,7 +20,7 @@ test(
     const seen = new Set<string>()
     const ended: string[] = []
     fleet.onOpen(async (mill, name) => {
-      await mill.schedule('report', { every: '1s', kind: report, input: name })
+      await mill.schedule('report', { every: '1s', kind: report, input: name, overlap: 'allow' })
       await mill.consume(reports, { as: 'mailer' }, async (events) => {
         for (const { data } of events) seen.add(`${name} ${data}`)
       })

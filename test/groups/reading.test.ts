@@ -217,7 +217,7 @@ describe('the group of a new job', { tags: ['slow'] }, () => {
 
   test('a schedule shows its group, and its jobs have it', async () => {
     await using t = await manualSetup()
-    const options = { kind: sync, input: '', every: '1m', group: 'acme' } as const
+    const options = { kind: sync, input: '', every: '1m', group: 'acme', overlap: 'allow' } as const
     const fields = { queue: 'sync', group: 'acme' }
     expect(await t.mill.schedule('minutely', options)).toMatchObject(fields)
     await t.mill.schedule('keyed', { ...options, dedup: { key: 'one', scope: 'pending' } })

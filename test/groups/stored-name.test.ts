@@ -92,7 +92,7 @@ test('nothing that a user sees has the separator of a group', async () => {
   })()
   await until(() => news.length > 0)
 
-  await mill.schedule('hourly', { kind: bulk, every: '1h' })
+  await mill.schedule('hourly', { kind: bulk, every: '1h', overlap: 'allow' })
   await mill.queues.pause('sync', { group: 'stopped' })
   await mill.queues.limit('sync', { concurrency: 2 }, { group: 'dies' })
   await mill.enqueueMany(sync, [...Object.keys(STATES), 'hangs', 'stopped'])

@@ -135,7 +135,7 @@ test(
       expect(await mill.health.attention(), `hour ${(clock.now() - start) / HOUR}`).toEqual([])
       scrapes.push(await metrics(mill).text())
     }
-    await mill.schedule('report', { every: '3h', kind: report })
+    await mill.schedule('report', { every: '3h', kind: report, overlap: 'allow' })
     await mill.enqueueMany(listing, noInputs(500 + 30 * HOURS))
     await mill.enqueueMany(sync, noInputs(10 + 2 * HOURS))
     await Promise.all(
@@ -211,7 +211,7 @@ test('intended waits have no finding and no alert in a week', async () => {
   await mill.enqueue(lone)
   const { id } = await mill.enqueue(review)
   await mill.schedule('poller', { every: '6h', kind: poller, overlap: 'skip' })
-  await mill.schedule('paused', { every: '1h', kind: report })
+  await mill.schedule('paused', { every: '1h', kind: report, overlap: 'allow' })
   await mill.schedules.pause('paused')
   await mill.publish(defineStream('unread', { data: typed<number>() }), 1)
   await mill.tryLock('held', { ttl: '20d' })

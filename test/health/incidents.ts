@@ -320,7 +320,7 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
   'schedule-late': {
     minutes: 70,
     async cause({ mill }) {
-      await mill.schedule(SCHEDULE, { every: '1h', kind: task })
+      await mill.schedule(SCHEDULE, { every: '1h', kind: task, overlap: 'allow' })
       mill.advance('70m')
     },
     cure: recover,

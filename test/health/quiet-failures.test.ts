@@ -43,7 +43,7 @@ test('long sleeps, limits, holds and a few retries need no attention', async () 
     flaky,
     Array.from({ length: 100 }, (_each, n) => n),
   )
-  await mill.schedule('trials', { every: '30m', kind: trial })
+  await mill.schedule('trials', { every: '30m', kind: trial, overlap: 'allow' })
 
   for (const time of ['1m', '10m', '1h'] as const) {
     await mill.drain(handlers, { for: time })

@@ -179,6 +179,7 @@ test('a retry that is due after its retention in pg-boss stays', async () => {
 
 test.each<readonly [string, string, object]>([
   ['0 * * * * a', '06:00', { next: today('07:00'), owesJob: false }],
+  ['*/5 * * * * a', '06:00', { registration: { skips_overlap: false } }],
   ['0 * * * * a', '05:00', { next: today('07:00'), owesJob: true }],
   ['30 * * * * a', '01:30', { next: today('06:30'), owesJob: false }],
   [
@@ -247,6 +248,11 @@ test.each<readonly [object, object]>([
   [{ options: { retentionSeconds: 3_600 } }, { registration: { expires_after_ms: 3_600_000 } }],
   [{ options: { startAfter: 30 } }, { why: expect.stringContaining('startAfter') }],
   [{ options: { policy: 'exclusive' } }, { registration: { skips_overlap: true } }],
+  [{ cron: '*/5 * * * *' }, { registration: { skips_overlap: false } }],
+  [
+    { cron: '*/5 * * * *', options: { policy: 'exclusive' } },
+    { registration: { skips_overlap: true } },
+  ],
   [{ cron: '*/5 * * * * *', options: { precision: 'second' } }, { next: now + 5_000 }],
   [{ cron: '0 12 * * ? *' }, { registration: { cron: '0 12 * * * *' }, next: today('06:12') }],
   [{ cron: '0 9 */2 * 1' }, { registration: { cron: '0 9 1-31/2 * 1', skips_overlap: false } }],

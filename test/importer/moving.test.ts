@@ -149,8 +149,8 @@ test(
     )
     const file = `${module}.crontab`
     await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
-    await mill.schedule('a', { every: '1h', kind: defineJob('sweep') })
-    await mill.schedule('b', { every: '1h', kind: defineJob('other') })
+    await mill.schedule('a', { every: '1h', kind: defineJob('sweep'), overlap: 'allow' })
+    await mill.schedule('b', { every: '1h', kind: defineJob('other'), overlap: 'allow' })
     expect((await run('--crontab', file, '--no-schedules')).schedules).toEqual([])
     await run('--crontab', file, '--dry-run')
     const { schedules, warnings } = await run('--crontab', file)

@@ -27,7 +27,7 @@ async function fill({ mill, clock, sql }: ManualSetup): Promise<void> {
   await done?.complete()
   await dead?.fail(new Error('never'))
   await mill.queues.pause('mail')
-  await mill.schedule('late', { every: '1m', kind: visit })
+  await mill.schedule('late', { every: '1m', kind: visit, overlap: 'allow' })
   const orders = defineStream('orders', { data: typed<null>() })
   await mill.publish(orders, null)
   await mill.streams.save(orders, 'totals', 0)

@@ -15,7 +15,7 @@ import { until } from '../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
 const HOUR = 3_600_000
-const hourly = { every: '1h', kind: defineJob('sweep') } as const
+const hourly = { every: '1h', kind: defineJob('sweep'), overlap: 'allow' } as const
 
 test('pause, resume and remove change only the named schedule, and record each change once', async () => {
   await using t = await manualSetup()

@@ -39,15 +39,15 @@ test('a paused schedule does not fire; when resumed it continues at its usual ti
 
 test('registering a paused schedule again, even with another timing, does not resume it', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('s', { every: '10m', kind: sweep })
+  await t.mill.schedule('s', { every: '10m', kind: sweep, overlap: 'allow' })
   await t.mill.schedules.pause('s')
-  await t.mill.schedule('s', { every: '5m', kind: sweep })
+  await t.mill.schedule('s', { every: '5m', kind: sweep, overlap: 'allow' })
   expect(await t.mill.schedules.list()).toMatchObject([{ paused: true, everyMs: 5 * MINUTE }])
 })
 
 test('a schedule resumed exactly at a fire time fires at the next one', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('s', { cron: '*/10 * * * *', kind: sweep })
+  await t.mill.schedule('s', { cron: '*/10 * * * *', kind: sweep, overlap: 'allow' })
   await t.mill.schedules.pause('s')
   t.clock.advance(20 * MINUTE)
   await t.mill.schedules.resume('s')
@@ -72,8 +72,8 @@ test('next returns the coming fire times', async () => {
 test('runNow enqueues a job besides the regular fires, even if paused or twice in a millisecond', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
-  await mill.schedule('s', { every: '1s', kind: sweep })
-  await mill.schedule('minutes', { cron: '* * * * *', kind: sweep })
+  await mill.schedule('s', { every: '1s', kind: sweep, overlap: 'allow' })
+  await mill.schedule('minutes', { cron: '* * * * *', kind: sweep, overlap: 'allow' })
   const { id, outcome } = await mill.schedules.runNow('s')
   expect(outcome).toBe('inserted')
   expect(await mill.jobs.get(id)).toMatchObject({
@@ -118,8 +118,8 @@ test('changing an unknown schedule is an error that says so', async () => {
 
 test('a removed schedule does not fire again, and its jobs stay', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('s', { every: '1m', kind: sweep })
-  await t.mill.schedule('beside', { every: '1m', kind: sweep })
+  await t.mill.schedule('s', { every: '1m', kind: sweep, overlap: 'allow' })
+  await t.mill.schedule('beside', { every: '1m', kind: sweep, overlap: 'allow' })
   await t.mill.schedules.runNow('s')
   expect(await t.mill.schedules.remove('s')).toBe(true)
   await startUnrelatedWorker(t.mill)
@@ -132,7 +132,8 @@ test('prune removes the schedules of its prefix that are not listed, and needs a
   await using t = await setup()
   const { schedules } = t.mill
   const names = ['a/old', 'a/new', 'b/old', 'B%_\\"{},']
-  for (const name of names) await t.mill.schedule(name, { every: '1h', kind: sweep })
+  for (const name of names)
+    await t.mill.schedule(name, { every: '1h', kind: sweep, overlap: 'allow' })
   expect(await schedules.prune(['a/new'], { prefix: 'a/', dryRun: true })).toEqual(['a/old'])
   expect(await schedules.list()).toHaveLength(4)
   expect(await schedules.prune(['a/new'], { prefix: 'a/' })).toEqual(['a/old'])
@@ -174,7 +175,7 @@ test.each([
     if (wake === 'listen') await t.listening(1)
     await other.schedule('s', { every: '1d', kind: sweep })
     await t.idle()
-    await other.schedule('s', { every: '100ms', kind: sweep })
+    await other.schedule('s', { every: '100ms', kind: sweep, overlap: 'allow' })
     await expectFire()
     await other.schedules.pause('s')
     // From then on: a fire that was in flight has finished when pause() resolves.

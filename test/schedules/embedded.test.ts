@@ -29,7 +29,7 @@ test('schedules fire on an embedded database, with and without a dedup key', asy
     .handle(plain, (name) => void runs.push(name))
     .handle(keyed, (name) => void runs.push(name))
     .start()
-  await mill.schedule('a', { every: '200ms', kind: plain, input: 'plain' })
+  await mill.schedule('a', { every: '200ms', kind: plain, input: 'plain', overlap: 'allow' })
   await mill.schedule('b', { every: '200ms', kind: keyed, input: 'keyed' })
   await until(() => runs.filter((name) => name === 'plain').length >= 2)
   await until(() => runs.filter((name) => name === 'keyed').length >= 2)

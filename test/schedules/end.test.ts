@@ -42,7 +42,7 @@ describe.each([
       slowUnless(title === 'an interval' || option === 'maxJobs'),
       async () => {
         await using t = await setup()
-        const register = () => t.mill.schedule('s', { ...hourly, ...until(3) })
+        const register = () => t.mill.schedule('s', { ...hourly, ...until(3), overlap: 'allow' })
         expect(await register()).toMatchObject({ ...until(3), ended: false, jobCount: 0 })
         expect(await t.mill.schedules.next('s')).toEqual([1, 2, 3].map(at))
         await t.work('1.5h')
@@ -52,7 +52,13 @@ describe.each([
 
         const ended = { ended: true, nextFireAt: null, jobCount: 3, lastFireAt: at(3) }
         expect(await register()).toMatchObject(ended)
-        await t.mill.schedule('s', { ...hourly, ...until(3), startAt: t.mill.now, priority: 1 })
+        await t.mill.schedule('s', {
+          ...hourly,
+          ...until(3),
+          startAt: t.mill.now,
+          priority: 1,
+          overlap: 'allow',
+        })
         await t.mill.schedules.pause('s')
         expect(await t.mill.schedules.next('s')).toEqual([])
         await t.mill.schedules.resume('s')
@@ -64,17 +70,19 @@ describe.each([
 
     test('ends earlier or continues at its old times if the end moves', basic, async () => {
       await using t = await setup()
-      await t.mill.schedule('s', { ...hourly, ...until(9) })
+      await t.mill.schedule('s', { ...hourly, ...until(9), overlap: 'allow' })
       await t.work('2.5h')
-      expect(await t.mill.schedule('s', { ...hourly, ...until(1) })).toMatchObject({ ended: true })
+      expect(
+        await t.mill.schedule('s', { ...hourly, ...until(1), overlap: 'allow' }),
+      ).toMatchObject({ ended: true })
       expect(await t.work('2h')).toEqual([1, 2])
-      await t.mill.schedule('s', { ...hourly, ...until(6) })
+      await t.mill.schedule('s', { ...hourly, ...until(6), overlap: 'allow' })
       expect((await t.work()).slice(0, 4)).toEqual([1, 2, 5, 6])
     })
 
     test('can be run manually, which neither counts nor restarts it', basic, async () => {
       await using t = await setup()
-      await t.mill.schedule('s', { ...hourly, ...until(2) })
+      await t.mill.schedule('s', { ...hourly, ...until(2), overlap: 'allow' })
       await t.work('0.5h')
       await t.mill.schedules.runNow('s')
       await t.work('3h')
@@ -94,7 +102,7 @@ test.each([
   [{ maxJobs: 3, catchUp: 'skip' }, [11, 12, 13]],
 ] as const)('after an outage of ten hours, %j fires at %j', async (options, times) => {
   await using t = await setup()
-  await t.mill.schedule('s', { kind, every: '1h', ...options })
+  await t.mill.schedule('s', { kind, every: '1h', overlap: 'allow', ...options })
   t.mill.advance('10.5h')
   expect(await t.work()).toEqual(times)
   expect(await t.mill.schedules.list()).toMatchObject([{ ended: true, jobCount: times.length }])
@@ -116,11 +124,11 @@ test.each([
 
 test('the jobs before a limit was set count, and removing the limit continues', async () => {
   await using t = await setup()
-  await t.mill.schedule('s', { kind, every: '1h' })
+  await t.mill.schedule('s', { kind, every: '1h', overlap: 'allow' })
   await t.work('2.5h')
-  await t.mill.schedule('s', { kind, every: '1h', maxJobs: 3 })
+  await t.mill.schedule('s', { kind, every: '1h', maxJobs: 3, overlap: 'allow' })
   expect(await t.work('3h')).toEqual([1, 2, 3])
-  await t.mill.schedule('s', { kind, every: '1h' })
+  await t.mill.schedule('s', { kind, every: '1h', overlap: 'allow' })
   expect(await t.work('1h')).toEqual([1, 2, 3, 6])
 })
 
@@ -136,7 +144,7 @@ test('neither a start after the end nor a new zone disturbs a schedule that has 
 test('the earlier of the two ends applies', async () => {
   await using t = await setup()
   await t.mill.schedule('count', { kind, every: '1h', maxJobs: 1, endAt: at(5) })
-  await t.mill.schedule('date', { kind, every: '2h', maxJobs: 5, endAt: at(4) })
+  await t.mill.schedule('date', { kind, every: '2h', maxJobs: 5, endAt: at(4), overlap: 'allow' })
   expect(await t.work()).toEqual([1, 2, 4])
 })
 
@@ -144,7 +152,7 @@ test.each([undefined, at(-48), at(0), at(5)])(
   'a new schedule whose end has passed is listed as ended (startAt: %s)',
   async (startAt) => {
     await using t = await setup()
-    const options = { kind, every: '1h', startAt, endAt: at(-1) } as const
+    const options = { kind, every: '1h', startAt, endAt: at(-1), overlap: 'allow' } as const
     expect(await t.mill.schedule('s', options)).toMatchObject({ ended: true })
     expect(await t.work()).toEqual([])
   },
@@ -160,7 +168,7 @@ test.each([
   [{ maxJobs: '12' }, /maxJobs.*positive integer/],
 ])('%j is rejected', async (options: object, message) => {
   await using t = await setup()
-  const call = t.mill.schedule('s', { kind, every: '1h', ...options })
+  const call = t.mill.schedule('s', { kind, every: '1h', overlap: 'allow', ...options })
   await expect(call).rejects.toThrow(InvalidOptionError)
   await expect(call).rejects.toThrow(message)
   expect(await t.mill.schedules.list()).toEqual([])
@@ -168,8 +176,8 @@ test.each([
 
 test('the update of a worker that knows no ends fails where it would pass one', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('count', { kind, every: '1h', maxJobs: 5 })
-  await t.mill.schedule('date', { kind, every: '1h', endAt: at(2) })
+  await t.mill.schedule('count', { kind, every: '1h', maxJobs: 5, overlap: 'allow' })
+  await t.mill.schedule('date', { kind, every: '1h', endAt: at(2), overlap: 'allow' })
   const fire = (name: string) =>
     t.sql.query(
       "update schedules set next_fire_at = next_fire_at + interval '1 hour' where schedule = $1",

@@ -183,8 +183,13 @@ test.each(
 
 test('a pattern with all hours goes on without a gap in a new zone', async () => {
   await using mill = await millAt('2027-01-05T12:01Z')
-  await mill.schedule('s', { kind, cron: '*/5 * * * *', timezone: BERLIN })
-  await mill.schedule('s', { kind, cron: '*/5 * * * *', timezone: 'America/New_York' })
+  await mill.schedule('s', { kind, cron: '*/5 * * * *', timezone: BERLIN, overlap: 'allow' })
+  await mill.schedule('s', {
+    kind,
+    cron: '*/5 * * * *',
+    timezone: 'America/New_York',
+    overlap: 'allow',
+  })
   expect(await nextTimes(mill, 'UTC', 1)).toEqual(['2027-01-05 12:05'])
 })
 

@@ -6,7 +6,8 @@ test('the overview has the next times and the last job of each requested schedul
   await using at = await manualSetup()
   const { schedules } = at.mill
   const kind = defineJob('sweep')
-  for (const name of ['a', 'b', 'c']) await at.mill.schedule(name, { every: '1h', kind })
+  for (const name of ['a', 'b', 'c'])
+    await at.mill.schedule(name, { every: '1h', kind, overlap: 'allow' })
   const { id } = await schedules.runNow('b')
 
   expect(await schedules.overview(['b', 'a', 'unknown'])).toMatchObject([

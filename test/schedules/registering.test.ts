@@ -27,8 +27,14 @@ test('registering an unchanged schedule keeps its next fire and writes nothing',
 
 test('a changed input or queue applies from the next fire on', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('s', { every: '10m', kind: report, input: { of: 'old' } })
-  await t.mill.schedule('s', { every: '10m', kind: report, input: { of: 'new' }, queue: 'other' })
+  await t.mill.schedule('s', { every: '10m', kind: report, input: { of: 'old' }, overlap: 'allow' })
+  await t.mill.schedule('s', {
+    every: '10m',
+    kind: report,
+    input: { of: 'new' },
+    queue: 'other',
+    overlap: 'allow',
+  })
   await startUnrelatedWorker(t.mill)
   t.clock.advance(10 * MINUTE)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
@@ -53,7 +59,7 @@ test('a weekly schedule fires on time, even if its process restarts every ten mi
 
 test('@every counts from the first registration, and registering again does not shift it', async () => {
   await using t = await manualSetup()
-  const options = { cron: '@every 1h30m', kind: sweep }
+  const options = { cron: '@every 1h30m', kind: sweep, overlap: 'allow' } as const
   expect(await t.mill.schedule('s', options)).toMatchObject({ cron: null, everyMs: 90 * MINUTE })
   t.clock.advance(40 * MINUTE)
   await t.mill.schedule('s', options)
@@ -74,7 +80,7 @@ test('a schedule gets the options of its kind and queue when it is registered', 
     expires: '1h',
     keep: { completed: '1h' },
   })
-  await t.mill.schedule('s', { every: '1h', kind: sized, input: {} })
+  await t.mill.schedule('s', { every: '1h', kind: sized, input: {}, overlap: 'allow' })
   await startUnrelatedWorker(t.mill)
   t.clock.advance(60 * MINUTE)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
@@ -169,7 +175,7 @@ test.each(['', ' ', 'a\0b', 'millrace.own', 'x'.repeat(201)])(
 test('names that differ in case or white space are different schedules', async () => {
   await using t = await setup()
   for (const name of ['night', 'Night', 'night ', 'nîght']) {
-    await t.mill.schedule(name, { every: '1h', kind: sweep })
+    await t.mill.schedule(name, { every: '1h', kind: sweep, overlap: 'allow' })
   }
   expect((await t.mill.schedules.list()).map(({ name }) => name)).toEqual([
     'Night',

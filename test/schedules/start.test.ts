@@ -111,7 +111,7 @@ test.each([
 
 test('a new zone keeps the start of a pattern with all hours', async () => {
   await using t = await manualSetup()
-  const options = { kind, cron: '0 * * * *', startAt: at(50) }
+  const options = { kind, cron: '0 * * * *', startAt: at(50), overlap: 'allow' } as const
   await t.mill.schedule('s', options)
   const moved = await t.mill.schedule('s', { ...options, timezone: 'Asia/Kolkata' })
   expect(moved.nextFireAt).toEqual(at(50.5))
@@ -132,7 +132,7 @@ test('a past or present start keeps a due time, and none applies after the first
   await t.mill.schedule('s', daily(-5))
   expect(await fire(t)).toEqual([0])
   expect(await t.mill.schedule('s', daily(50))).toMatchObject({ nextFireAt: at(24) })
-  const changed = await t.mill.schedule('s', { ...daily(50), every: '2h' })
+  const changed = await t.mill.schedule('s', { ...daily(50), every: '2h', overlap: 'allow' })
   expect(changed.nextFireAt).toEqual(at(3))
 })
 
@@ -177,7 +177,7 @@ test.each([
   ['1s', 30_500, -500],
 ] as const)('with every: %s, a start %i ms ago first fires at %i ms', async (every, ago, first) => {
   await using t = await manualSetup()
-  await t.mill.schedule('s', { kind, every, startAt: new Date(NOON - ago) })
+  await t.mill.schedule('s', { kind, every, startAt: new Date(NOON - ago), overlap: 'allow' })
   expect(await nextOf(t.mill, 's')).toBe(NOON + first)
 })
 
@@ -200,7 +200,7 @@ test.each([undefined, at(50)])(
     await t.mill.schedule('s', daily(50))
     const pattern = await t.mill.schedule('s', { kind, cron: '0 15 * * *', startAt })
     expect(pattern).toMatchObject({ cron: '0 15 * * *', nextFireAt: at(51) })
-    const interval = await t.mill.schedule('s', { kind, every: '1h', startAt })
+    const interval = await t.mill.schedule('s', { kind, every: '1h', startAt, overlap: 'allow' })
     expect(interval).toMatchObject({ everyMs: HOUR, nextFireAt: at(50) })
   },
 )
@@ -211,7 +211,8 @@ test('a new timing after the start keeps a due job, and otherwise adds none', as
   await t.mill.schedule('s', { kind, cron: '@yearly', startAt })
   await t.mill.schedule('due', daily(-5))
   t.clock.leap(20 * HOUR)
-  const change = (name: string) => t.mill.schedule(name, { kind, every: '2h', startAt })
+  const change = (name: string) =>
+    t.mill.schedule(name, { kind, every: '2h', startAt, overlap: 'allow' })
   expect(await change('s')).toMatchObject({ nextFireAt: at(21) })
   expect(await change('due')).toMatchObject({ nextFireAt: at(19) })
 })
@@ -224,7 +225,7 @@ test.each(['commit', 'rollback'])(
     await tx.query('begin')
     await t.mill.in(tx).schedule('s', daily(50))
     expect(await t.mill.in(tx).schedule('s', daily(70))).toMatchObject({ nextFireAt: at(70) })
-    const waiting = t.mill.schedule('s', { ...daily(60), every: '1h' })
+    const waiting = t.mill.schedule('s', { ...daily(60), every: '1h', overlap: 'allow' })
     await untilBlocked(t.sql)
     await tx.query(end)
     expect(await waiting).toMatchObject({ everyMs: HOUR, nextFireAt: at(60) })

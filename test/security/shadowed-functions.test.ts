@@ -53,7 +53,7 @@ test(
       .handle(greet, () => undefined)
       .deliver(letters, (letter) => void delivered.push(letter))
     await worker.start()
-    await t.mill.schedule('soon', { every: '1h', kind: defineJob('swept') })
+    await t.mill.schedule('soon', { every: '1h', kind: defineJob('swept'), overlap: 'allow' })
     await t.mill.schedules.runNow('soon')
     await t.mill.send(letters, 'one', { key: 'ada' })
     await until(() => delivered.length === 1)

@@ -52,7 +52,12 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   test('schedules fire at each of their times, the last instant included', async () => {
     await using mill = await open()
     const keyed = defineJob('keyed', { input: typed<string>(), dedup: (name) => name })
-    await mill.schedule('hourly', { kind: remind, input: 'plain', cron: '0 * * * *' })
+    await mill.schedule('hourly', {
+      kind: remind,
+      input: 'plain',
+      cron: '0 * * * *',
+      overlap: 'allow',
+    })
     await mill.schedule('daily', { kind: keyed, input: 'keyed', cron: '30 13 * * *' })
     const runs = await mill.drain([handlers, defineHandlers().handle(keyed, () => {})], {
       for: '2h',
@@ -137,7 +142,7 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     await expect(draining).rejects.toThrow(/limit of 3.*"remind"/)
     await expect(draining).rejects.toHaveProperty('runs.length', 3)
     expect(await mill.drain(handlers, { limit: 1 })).toHaveLength(1)
-    await mill.schedule('tick', { kind: defineJob('other'), every: '1s' })
+    await mill.schedule('tick', { kind: defineJob('other'), every: '1s', overlap: 'allow' })
     await expect(mill.drain(handlers, { for: '1w', limit: 3 })).rejects.toThrow('Schedule "tick"')
   })
 

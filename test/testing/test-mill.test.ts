@@ -16,7 +16,7 @@ describe.each(ENVIRONMENTS)('%s', { tags: ['slow'] }, (_environment, open) => {
     await using first = await open()
     await first.enqueue(remind, 'old')
     await first.queues.pause('default')
-    await first.schedule('tick', { kind: remind, input: 'tick', every: '1m' })
+    await first.schedule('tick', { kind: remind, input: 'tick', every: '1m', overlap: 'allow' })
     await first.publishMany(
       orders,
       Array.from({ length: 101 }, (_, data) => ({ data })),

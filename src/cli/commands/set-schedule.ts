@@ -1,6 +1,8 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
+import { missingOverlapText } from '../../core/format/missing-overlap.ts'
+import { refusalCodeOf } from '../../core/refusal.ts'
 import { monthsIn } from '../../core/time/duration.ts'
 import { ifPermitted } from '../../dashboard/published-kind.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
@@ -34,7 +36,7 @@ export function addSetCommand(group: Command): void {
     .option('--max-jobs <number>', 'end the schedule after it has created this many jobs')
     .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
     .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
-    .option('--no-skip-overlap', 'do not skip it (default, unless the jobs have a plain dedup key)')
+    .option('--no-skip-overlap', 'do not skip it; a frequent schedule needs one of the two')
     .option('--declared', DECLARED_HELP)
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 runs first; or high, normal, low (default: normal)')
@@ -52,7 +54,9 @@ export function addSetCommand(group: Command): void {
         const resolved = await resolveKind(mill, call)
         const stored = storedOptionsOf(mill)
         const before = await ifPermitted(stored.ofSchedule(name))
-        const record = await mill.schedule(name, { ...settings, kind: resolved.kind, input })
+        const record = await mill
+          .schedule(name, { ...settings, kind: resolved.kind, input })
+          .catch((error: unknown) => withOverlapFlags(error, name))
         for (const warning of resolved.warnings) printWarning(warning)
         // The schedule is written, so the command must not fail any more.
         const after = before && (await stored.ofSchedule(name).catch(() => null))
@@ -66,6 +70,13 @@ export function addSetCommand(group: Command): void {
         output.line(record, () => nextText(record))
       })
     })
+}
+
+/** The client's error names the option, and this one the flags. */
+function withOverlapFlags(error: unknown, schedule: string): never {
+  if (refusalCodeOf(error) !== 'missing-overlap') throw error
+  const text = missingOverlapText(schedule, { skip: '--skip-overlap', allow: '--no-skip-overlap' })
+  throw new InvalidOptionError('--skip-overlap', undefined, text)
 }
 
 /** Describes when the schedule fires next. */
@@ -125,5 +136,6 @@ function jobOptionsOf(flags: ScheduleFlags) {
 
 function catchUpOf(text: string): CatchUp {
   const all = countOption('--catch-up', text, 0)
-  return all === 0 ? 'skip' : { all }
+  if (all === 0) return 'skip'
+  return all === 1 ? 'last' : { all }
 }

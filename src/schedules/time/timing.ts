@@ -9,6 +9,7 @@ import {
 import { InvalidOptionError } from '../../errors.ts'
 import { refuseAmbiguousZone } from './ambiguous.ts'
 import { checkCron, cronPattern } from './cron.ts'
+import { matchesTwiceWithin } from './cron-gaps.ts'
 import { intervalIn } from './cron-names.ts'
 import { monthlyPattern, startThrough } from './months.ts'
 import { firstAfter, lastUntil, sameLocalTime } from './wall-clock.ts'
@@ -70,6 +71,12 @@ export function readTiming({ cron, every, timezone }: RawOptions): Timing {
     timezone,
     '`@every` does not depend on a time zone. Leave it out.',
   )
+}
+
+/** Whether two boundaries can be less than `spanMs` apart, on a clock that never changes. `spanMs` is at most a day. */
+export function firesTwiceWithin(timing: Timing, spanMs: number): boolean {
+  if (timing.type === 'every') return timing.everyMs < spanMs
+  return timing.type === 'cron' && matchesTwiceWithin(timing.cron, spanMs)
 }
 
 /** The first boundary after `at`. Null if the schedule never fires again. */

@@ -108,7 +108,7 @@ test('the advice of a finding is on the stream, outbox or schedule that it links
     async fill(mill) {
       await haltKey(mill)
       await fillStream(mill)
-      await mill.schedule('nightly', { every: '1h', kind: defineJob('report') })
+      await mill.schedule('nightly', { every: '1h', kind: defineJob('report'), overlap: 'allow' })
     },
   })
   await sql.query("update schedules set next_fire_at = now() - interval '10 minutes'")

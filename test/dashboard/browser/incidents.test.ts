@@ -227,7 +227,11 @@ test('leftover schedule: no worker knows its kind, and it is removed with its jo
     .worker()
     .handle(ship, () => undefined)
     .start()
-  await mill.schedule('old-digest', { every: '2m', kind: defineJob('send-digest') })
+  await mill.schedule('old-digest', {
+    every: '2m',
+    kind: defineJob('send-digest'),
+    overlap: 'allow',
+  })
   await incident.passMinutes(12)
   await incident.expectFindings(/old-digest: .*send-digest/)
 

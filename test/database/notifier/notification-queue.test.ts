@@ -70,7 +70,7 @@ test.runIf(canFill)(
     await mill.enqueue(order, 10, { id: '01JXXXXXXXXXXXXXXXXXXXXXXX' })
     await mill.publish(placed, 11)
     await mill.send(webhooks, 12, { key: 'twelve' })
-    await mill.schedule('hourly', { every: '1h', kind: receipt })
+    await mill.schedule('hourly', { every: '1h', kind: receipt, overlap: 'allow' })
     await mill.schedules.pause('hourly')
     await mill.queues.pause('default')
     await mill.queues.resume('default')

@@ -131,7 +131,7 @@ export const PRODUCER_FORMS: readonly CallForm<TransactionProducer>[] = [
     'send by key': (caller, { key }) => caller.send(changes, key),
     notify: (caller, { key }) => caller.notify('news', key),
     async 'schedule and remove'(caller, { key }) {
-      await caller.schedule(key, { every: '1h', kind: plain, input: key })
+      await caller.schedule(key, { every: '1h', kind: plain, overlap: 'allow', input: key })
       await caller.schedules.remove(key)
     },
   }),

@@ -57,7 +57,7 @@ const FEATURES: Readonly<Record<string, Feature>> = {
   },
   async 'a schedule'(mill, done) {
     const kind = defineJob('tick')
-    await mill.schedule('tick', { every: '1s', kind })
+    await mill.schedule('tick', { every: '1s', kind, overlap: 'allow' })
     await mill.worker().handle(kind, done).start()
     return () => Promise.resolve()
   },

@@ -23,7 +23,9 @@ export const schedulers: readonly Scenario<BullmqSide>[] = [
       const mill = await frozen()
       const times = []
       for (const cron of PATTERNS)
-        times.push((await mill.schedule('job', { cron, timezone, kind: job })).nextFireAt)
+        times.push(
+          (await mill.schedule('job', { cron, timezone, kind: job, overlap: 'allow' })).nextFireAt,
+        )
       return times
     },
     same: ['01T05:00:00', '01T08:00:30', '04T23:00:00', '31T11:00:00'].map(
@@ -57,7 +59,9 @@ export const schedulers: readonly Scenario<BullmqSide>[] = [
       return hoursUntil(first.timestamp + (await queue.getJob(first.id)).delay)
     },
     async millrace({ mill }) {
-      return hoursUntil((await mill.schedule('job', { every: '5h', kind: job })).nextFireAt ?? 0)
+      return hoursUntil(
+        (await mill.schedule('job', { every: '5h', kind: job, overlap: 'allow' })).nextFireAt ?? 0,
+      )
     },
     differs: { stated: 'The first job runs after one interval', peer: 0, millrace: 5 },
   },

@@ -33,7 +33,7 @@ async function graphileAfterOutage(
 
 async function millAfterOutage({ frozen }: MillraceSide, catchUp: CatchUp): Promise<unknown[]> {
   const mill = await frozen(inHours(-10))
-  await mill.schedule('job', { cron: hourly(), kind: job, catchUp })
+  await mill.schedule('job', { cron: hourly(), kind: job, catchUp, overlap: 'allow' })
   mill.advance('10h')
   const runs = await mill.drain(defineHandlers().handle(job, () => {}))
   const records = await Promise.all(runs.map(({ id }) => mill.jobs.get(id)))
@@ -65,7 +65,7 @@ export const crontab: readonly Scenario<GraphileSide>[] = [
       const mill = await frozen()
       const times = []
       for (const cron of PATTERNS) {
-        await mill.schedule('job', { cron, kind: job })
+        await mill.schedule('job', { cron, kind: job, overlap: 'allow' })
         times.push(await mill.schedules.next('job', 3))
       }
       return times

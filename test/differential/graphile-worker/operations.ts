@@ -82,7 +82,7 @@ export const operations: readonly Scenario<GraphileSide>[] = [
     },
     async millrace({ frozen, log, logged }) {
       const mill = await frozen()
-      await mill.schedule('job', { every: '1h', kind: job, input: { name: 'a' } })
+      await mill.schedule('job', { every: '1h', kind: job, overlap: 'allow', input: { name: 'a' } })
       mill.advance('2h')
       await mill
         .worker()

@@ -29,7 +29,13 @@ async function millAfterOutage(
   ms: number,
 ): Promise<number> {
   const mill = await frozen()
-  await mill.schedule('job', { cron: '15 * * * *', kind: job, input: { name: 'a' }, catchUp })
+  await mill.schedule('job', {
+    cron: '15 * * * *',
+    kind: job,
+    overlap: 'allow',
+    input: { name: 'a' },
+    catchUp,
+  })
   mill.advance(ms)
   return (await mill.drain(defineHandlers().handle(job, () => {}))).length
 }
@@ -48,7 +54,13 @@ export const schedules: readonly Scenario<PgBossSide>[] = [
       const mill = await frozen()
       const times = []
       for (const cron of PATTERNS) {
-        await mill.schedule('job', { cron, timezone, kind: job, input: { name: 'a' } })
+        await mill.schedule('job', {
+          cron,
+          timezone,
+          kind: job,
+          overlap: 'allow',
+          input: { name: 'a' },
+        })
         times.push(await mill.schedules.next('job', 3))
       }
       return times

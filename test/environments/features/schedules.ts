@@ -14,7 +14,11 @@ export async function checkSchedules(mill: Mill): Promise<void> {
   await worker.start()
   try {
     const timing = { kind: tick, input: 'tock' }
-    const { nextFireAt } = await mill.schedule('often', { ...timing, every: '400ms' })
+    const { nextFireAt } = await mill.schedule('often', {
+      ...timing,
+      every: '400ms',
+      overlap: 'allow',
+    })
     assert.ok(nextFireAt !== null && Math.abs(nextFireAt.getTime() - startedAt) < 60_000)
     await mill.schedule('daily', { ...timing, cron: '30 2 * * *', timezone: 'Europe/Berlin' })
     const boundaries = await eventually('it fired twice', async () => {

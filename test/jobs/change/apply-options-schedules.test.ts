@@ -47,7 +47,7 @@ test('a schedule gets the options of a new one, and keeps its times and what its
   const call = { ...daily, timeout: '1m', dedup: 'k', priority: 1 } as const
   await t.mill.schedule('a', call)
   await t.mill.schedule('fresh', { ...call, kind: after })
-  await t.mill.schedule('other', { every: '1h', kind: defineJob('other') })
+  await t.mill.schedule('other', { every: '1h', kind: defineJob('other'), overlap: 'allow' })
   t.clock.advance(1_000)
 
   const preview = await t.mill.jobs.applyOptions(after, {}, { ...SCHEDULES, dryRun: true })
@@ -167,7 +167,7 @@ test('a schedule that a transaction has locked is updated after the commit', SLO
 
 test('a concurrent fire is kept, and its job is updated too', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('a', { ...daily, every: '1s' })
+  await t.mill.schedule('a', { ...daily, every: '1s', overlap: 'allow' })
   t.clock.advance(1_000)
   const worker = t.mill.worker().handle(defineJob('other'), () => {})
   const kind = interruptedBy(() => worker.run({ until: 'idle' }))

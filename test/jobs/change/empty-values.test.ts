@@ -56,7 +56,7 @@ test(
 
 test('an empty prefix removes no schedule', async () => {
   await using t = await manualSetup()
-  await t.mill.schedule('other/tick', { every: '1h', kind: mail, input: '' })
+  await t.mill.schedule('other/tick', { every: '1h', kind: mail, input: '', overlap: 'allow' })
   await expect(t.mill.schedules.prune([], { prefix: '' })).rejects.toThrow('it is empty')
   expect(await t.mill.schedules.list()).toHaveLength(1)
 })

@@ -160,7 +160,7 @@ test('a copy with a new input stores its default', async () => {
 test('the jobs of a schedule do not share a default', async () => {
   await using mill = await open()
   const keys: string[] = []
-  await mill.schedule('pay', { every: '1h', kind: pay, input: ADA })
+  await mill.schedule('pay', { every: '1h', kind: pay, input: ADA, overlap: 'allow' })
   await mill.drain(
     defineHandlers().handle(pay, ({ key }) => void keys.push(key)),
     { for: '150m' },

@@ -148,7 +148,7 @@ test('schedules, children, follow-ups and restarts take a Date', { tags: ['slow'
       await run.callMany(child, [at], { name: 'many' })
       return run.enqueue(child, at)
     })
-  await mill.schedule('s', { every: '1h', kind: parent, input: { at, round: 0 } })
+  await mill.schedule('s', { every: '1h', kind: parent, input: { at, round: 0 }, overlap: 'allow' })
   await mill.drain(handlers, { for: '90m' })
   await runHandler(handlers, child, at)
   expect(seen).toEqual([ISO, ISO, ISO, ISO])

@@ -21,7 +21,7 @@ test('only a plain key that replaces makes a schedule skip by default', async ()
   ] as const
   const overlaps = []
   for (const [, options] of cases)
-    overlaps.push((await t.mill.schedule('s', { every: '1h', ...options })).overlap)
+    overlaps.push((await t.mill.schedule('s', { every: '1d', ...options })).overlap)
   expect(overlaps).toEqual(cases.map(([overlap]) => overlap))
 })
 

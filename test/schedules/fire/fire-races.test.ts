@@ -28,7 +28,7 @@ test(
   async () => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using t = await manualSetup({ database: proxy.url })
-    await t.mill.schedule('s', { every: '1m', kind: sweep })
+    await t.mill.schedule('s', { every: '1m', kind: sweep, overlap: 'allow' })
     await startUnrelatedWorker(t.mill)
     const lost = proxy.dropResponse('on conflict (schedule, boundary)')
     t.clock.advance(MINUTE)
@@ -78,7 +78,8 @@ test.each([
   async (_what, kind, input) => {
     await using t = await manualSetup()
     await using behind = await manualSetup({ schema: t.schema })
-    const spec = { cron: '* * * * *', kind, ...(input === undefined ? {} : { input }) }
+    const overlap = kind === keyed ? undefined : ('allow' as const)
+    const spec = { cron: '* * * * *', kind, overlap, ...(input === undefined ? {} : { input }) }
     await t.mill.enqueue(keyed, { n: 0 })
     await t.mill.schedule('s', spec)
     await startUnrelatedWorker(t.mill)
@@ -104,8 +105,8 @@ test(
   { tags: ['slow'] },
   async () => {
     await using t = await manualSetup()
-    await t.mill.schedule('s', { every: '1m', kind: sweep })
-    await t.mill.schedule('beside', { every: '1m', kind: sweep })
+    await t.mill.schedule('s', { every: '1m', kind: sweep, overlap: 'allow' })
+    await t.mill.schedule('beside', { every: '1m', kind: sweep, overlap: 'allow' })
     await startUnrelatedWorker(t.mill)
     const holder = await t.session()
     await holder.query(
@@ -133,7 +134,7 @@ test.each([
   'if %s comes between reading and firing, nothing is changed and nothing enqueued',
   async (_what, change) => {
     await using t = await manualSetup()
-    await t.mill.schedule('s', { cron: '* * * * *', kind: sweep })
+    await t.mill.schedule('s', { cron: '* * * * *', kind: sweep, overlap: 'allow' })
     await using executor = await executorOn(t, createManualClock(NOON + MINUTE))
     const lane = executor.lane('maintenance')
     const fire = await decidedFire(lane)
@@ -150,7 +151,7 @@ test.each([
 test('of two fires with the same snapshot the second one does nothing', async () => {
   await using t = await manualSetup()
   const namespace = createNamespace(t.schema)
-  await t.mill.schedule('s', { cron: '* * * * *', kind: sweep })
+  await t.mill.schedule('s', { cron: '* * * * *', kind: sweep, overlap: 'allow' })
   await using executor = await executorOn(t, createManualClock(NOON + MINUTE))
   const lane = executor.lane('maintenance')
   const [first, second] = [await decidedFire(lane), await decidedFire(lane)]
@@ -197,7 +198,7 @@ test(
     await using other = await setup({ schema: t.schema })
     const workers = [t, other].map(({ mill }) => startUnrelatedWorker(mill))
     await Promise.all(workers)
-    await t.mill.schedule('s', { every: '100ms', kind: sweep })
+    await t.mill.schedule('s', { every: '100ms', kind: sweep, overlap: 'allow' })
     await until(async () => (await boundariesOf(t.mill, 's')).length >= 20)
     await t.mill.schedules.pause('s')
     const fired = await boundariesOf(t.mill, 's')

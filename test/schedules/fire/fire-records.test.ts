@@ -8,8 +8,8 @@ import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
 const MINUTE = 60_000
 const kind = defineJob('sweep', { queue: 'sweeps', lease: '1h' })
-const plain = { every: '1m', kind } as const
-const keyed = { ...plain, dedup: 'key' }
+const plain = { every: '1m', kind, overlap: 'allow' } as const
+const keyed = { every: '1m', kind, dedup: 'key' } as const
 
 /** Moves the clock, and lets a worker fire until the schedule is no longer due. */
 async function fireAfter({ mill, clock }: ManualSetup, ms: number, name: string): Promise<void> {
@@ -98,7 +98,7 @@ test('schedules with the same due time and revision are not confused', async () 
   await using t = await manualSetup()
   const { mill } = t
   await mill.schedule('a', plain)
-  await mill.schedule('b', { cron: '1 * * * *', kind })
+  await mill.schedule('b', { cron: '1 * * * *', kind, overlap: 'allow' })
   await fireAfter(t, MINUTE, 'a')
   expect(await nextOf(mill, 'a')).toBe(NOON + 2 * MINUTE)
   expect(await nextOf(mill, 'b')).toBe(NOON + 61 * MINUTE)

@@ -104,7 +104,7 @@ test(
     await t.mill.queues.pause('default')
     const { id } = await t.mill.enqueue(sum, { n: 1 })
     await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
-    await t.mill.schedule('beside', { every: '1m', kind: defineJob('beside') })
+    await t.mill.schedule('beside', { every: '1m', kind: defineJob('beside'), overlap: 'allow' })
     await startUnrelatedWorker(t.mill)
     t.clock.advance(MINUTE)
     await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
@@ -191,7 +191,7 @@ test(
     const sum = defineJob('sum', { input, dedup: 'k' })
     await t.mill.schedule('a held one', { every: '1m', kind: sum, input: { n: 1 } })
     await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 1 }, dedup: 'other' })
-    await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
+    await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain'), overlap: 'allow' })
     const other = await t.session()
     await other.query('begin')
     await t.mill.in(other).enqueue(sum, { n: 0 })
@@ -221,7 +221,7 @@ test(
     for (const name of names) {
       await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
     }
-    await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
+    await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain'), overlap: 'allow' })
     // Without their lock timeout, the fires with a key wait until the commit.
     await t.sql.query(`
     create function wait_forever() returns trigger language plpgsql as
@@ -273,7 +273,7 @@ test(
     for (const name of names) {
       await t.mill.schedule(name, { every: '1m', kind: sum, input: { n: 1 } })
     }
-    await t.mill.schedule('s', { every: '1m', kind: plain })
+    await t.mill.schedule('s', { every: '1m', kind: plain, overlap: 'allow' })
     const held = await t.session()
     await held.query('begin')
     await t.mill.in(held).enqueue(sum, { n: 0 })
@@ -294,6 +294,7 @@ test.each([{}, { dedup: 'k' }])(
       every: '1m',
       kind: defineJob('plain', { input }),
       input: { n: 1 },
+      overlap: 'dedup' in key ? undefined : 'allow',
       ...key,
     })
     const ahead = 120 * MINUTE

@@ -7,7 +7,7 @@ import type { Notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
-const hourly = { every: '1h', kind: defineJob('digest') } as const
+const hourly = { every: '1h', kind: defineJob('digest'), overlap: 'allow' } as const
 const skipping = { ...hourly, catchUp: 'skip' } as const
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE

@@ -91,7 +91,12 @@ test.each([
 test('a stored schedule with such a pattern and zone keeps its times, and can be managed', async () => {
   await using t = await manualSetup()
   const { schedules } = t.mill
-  await t.mill.schedule('old', { cron: '0 0 * * * *', timezone: 'Asia/Dhaka', kind })
+  await t.mill.schedule('old', {
+    cron: '0 0 * * * *',
+    timezone: 'Asia/Dhaka',
+    kind,
+    overlap: 'allow',
+  })
   await t.sql.query(`update schedules set cron = '0 0 * */1 ? 1-5', timezone = 'BST'`)
   const stored = { cron: '0 0 * */1 ? 1-5', timezone: 'BST' }
   await expect(t.mill.schedule('old', { ...stored, kind })).rejects.toThrow('"?"')

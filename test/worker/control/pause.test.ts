@@ -43,7 +43,7 @@ test('a worker that is paused before its start fires schedules, and takes no job
   await using t = await manualSetup()
   let calls = 0
   const worker = t.mill.worker().handle(slow, () => void (calls += 1))
-  await t.mill.schedule('minutely', { kind: slow, every: '1m' })
+  await t.mill.schedule('minutely', { kind: slow, every: '1m', overlap: 'allow' })
   await worker.pause()
   t.clock.advance(60_000)
   await worker.start()

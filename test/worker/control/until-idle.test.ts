@@ -54,7 +54,7 @@ test('it runs a job that became due meanwhile, without a notification', async ()
 test('it fires the schedules that are due at its start, and no later times', async () => {
   await using t = await manualSetup()
   const keyed = defineJob('keyed', { dedup: { key: () => 'one' } })
-  await t.mill.schedule('plain', { kind: tick, every: '1s' })
+  await t.mill.schedule('plain', { kind: tick, every: '1s', overlap: 'allow' })
   await t.mill.schedule('keyed', { kind: keyed, every: '1s' })
   t.clock.advance(1_000)
   const worker = t.mill

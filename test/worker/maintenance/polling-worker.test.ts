@@ -34,7 +34,7 @@ test('a polling worker announces what its maintenance makes due, but not what it
   await mill.in(t.sql).signal(review, id, 'decided', 1)
   await t.sql.query('commit')
   await expireLease(t)
-  await mill.schedule('plain', { every: '1m', kind: other, queue: 'plain' })
+  await mill.schedule('plain', { every: '1m', kind: other, queue: 'plain', overlap: 'allow' })
   await mill.schedule('keyed', { every: '1m', kind: other, queue: 'keyed', dedup: 'a' })
   await mill.send(defineOutbox('mails', { message, queue: 'released', key: () => 'a' }), 1)
   await mill.publish(orders, { n: 1 })

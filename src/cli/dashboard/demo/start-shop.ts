@@ -101,7 +101,12 @@ async function prepare(mill: Mill, random: Random): Promise<void> {
     kind: REPORT,
     input: { month: 0, format: 'csv' },
   })
-  await mill.schedule('sweep-carts', { every: '1m', kind: EXPIRE_CART, input: { cart: 0 } })
+  await mill.schedule('sweep-carts', {
+    every: '1m',
+    kind: EXPIRE_CART,
+    input: { cart: 0 },
+    overlap: 'skip',
+  })
   await mill.enqueue(PRICE_LIST, { supplier: 'northwind' })
   await mill.queues.pause('imports')
 }
