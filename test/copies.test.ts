@@ -70,6 +70,7 @@ test('an outbox defined with another copy delivers its messages with their keys'
   const mails = define.defineOutbox('mails', {
     message: define.typed<{ to: string }>(),
     key: ({ to }) => to,
+    onDead: 'continue',
   })
   const keys: (string | null)[] = []
   const handlers = there.defineHandlers().deliver(mails, (_message, { key }) => {

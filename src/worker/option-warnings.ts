@@ -46,7 +46,7 @@ export function ineffectiveOptions(
   return messages
 }
 
-function maxFailures({ settings, derived }: Definition): number {
+function maxFailures({ settings, derived, defaultRetry }: Definition): number {
   if (derived.some(({ option }) => option === 'retry')) return Number.POSITIVE_INFINITY
-  return retryOf(settings).failures
+  return retryOf(settings, defaultRetry).failures
 }

@@ -23,7 +23,11 @@ import { eventually } from './two-phase-shop.ts'
 const page = readFileSync(new URL('../../docs/reference/citus.md', import.meta.url), 'utf8')
 const dumpAndLoad = /^pg_dump .*?^psql .*?$/ms.exec(page)?.[0] ?? 'false'
 const review = defineJob('review', { result: typed<string>(), signals: { go: typed<string>() } })
-const mail = defineOutbox('mail', { message: typed<number>(), key: () => 'key' })
+const mail = defineOutbox('mail', {
+  message: typed<number>(),
+  key: () => 'key',
+  onDead: 'continue',
+})
 const clicks = defineStream('clicks', { data: typed<number>() })
 const cwd = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
 let cluster: Cluster

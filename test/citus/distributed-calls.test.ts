@@ -48,7 +48,11 @@ test.each(ORIGINS)('every call joins a transaction on the %s', async (name, orig
     result: typed<string>(),
     signals: { go: typed<string>() },
   })
-  const updates = defineOutbox(`updates ${name}`, { message: typed<number>(), key: () => 'key' })
+  const updates = defineOutbox(`updates ${name}`, {
+    message: typed<number>(),
+    key: () => 'key',
+    onDead: 'continue',
+  })
   const sales = defineStream(`sales ${name}`, { data: typed<number>() })
   const texts = [
     String.raw`{"b": 1.10,"a":12345678901234567890, "b":"$1 \\ \u0000 ' 😀"}`,

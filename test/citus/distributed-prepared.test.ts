@@ -26,7 +26,11 @@ const review = defineJob('review', {
   dedup: { key: (key) => key, scope: 'pending' },
   signals: { go: typed<number>() },
 })
-const updates = defineOutbox('updates', { message: typed<string>(), key: (text) => text.charAt(0) })
+const updates = defineOutbox('updates', {
+  message: typed<string>(),
+  key: (text) => text.charAt(0),
+  onDead: 'continue',
+})
 const streamOf = (name: string) => defineStream(name, { data: typed<string>() })
 
 async function openMill(): Promise<Mill> {

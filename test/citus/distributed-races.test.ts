@@ -104,7 +104,11 @@ test('the effect of run.transaction happens once if the holder crashes inside it
 test('a message does not overtake one that a crash of the holder has left prepared', async () => {
   await moveToFirstNode()
   const { fleet, mill } = await openMember()
-  const mail = defineOutbox('mail', { message: typed<number>(), key: () => 'key' })
+  const mail = defineOutbox('mail', {
+    message: typed<number>(),
+    key: () => 'key',
+    onDead: 'continue',
+  })
   const other = defineJob('other')
   const delivered: number[] = []
   await fleet

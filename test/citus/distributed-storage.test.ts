@@ -23,7 +23,11 @@ const names = { schema: 'jobs_1'.padEnd(63, 'x'), prefix: 'a1'.padEnd(24, '_') }
 const namespace = createNamespace(names.schema, names.prefix)
 const hook = defineJob('hook', { input: typed<HookInput>() })
 const ship = defineJob('ship', { whenCancelled: hook })
-const mail = defineOutbox('mail', { message: typed<number>(), key: () => 'key' })
+const mail = defineOutbox('mail', {
+  message: typed<number>(),
+  key: () => 'key',
+  onDead: 'continue',
+})
 const clicks = defineStream('clicks', { data: typed<number>() })
 let cluster: Cluster
 let stale: Mill

@@ -37,7 +37,7 @@ async function openApp({ open, defineJob, defineOutbox, defineStream, typed }: t
     record: defineJob('record', { ...echo, dedup: { key, scope: 'record' } }),
   }
   const review = defineJob('review', { result: input, signals: { go: input } })
-  const updates = defineOutbox('updates', { message: input, key: () => 'key' })
+  const updates = defineOutbox('updates', { message: input, key: () => 'key', onDead: 'continue' })
   const sales = defineStream('sales', { data: input })
   return { mill, keyed, review, updates, sales }
 }

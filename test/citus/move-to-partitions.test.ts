@@ -32,7 +32,11 @@ const review = defineJob('review', {
   dedup: { key: keyOf, scope: 'live' },
   signals: { approve: typed<null>() },
 })
-const updates = defineOutbox('updates', { message: typed<Order>(), key: ({ tenant }) => tenant })
+const updates = defineOutbox('updates', {
+  message: typed<Order>(),
+  key: ({ tenant }) => tenant,
+  onDead: 'continue',
+})
 const placed = defineStream('placed', { data: typed<Order>() })
 let cluster: Cluster
 

@@ -22,6 +22,7 @@ export const updates: OutboxDefinition<{ name: string; input: Order; message: Or
     ...RETRIES,
     message: typed<Order>(),
     key: ({ tenant }) => String(tenant),
+    onDead: 'continue',
   })
 export const review: Kind<number, { signals?: { approved: Schema } }> = defineJob('review', {
   ...RETRIES,

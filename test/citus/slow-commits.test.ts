@@ -25,7 +25,11 @@ afterAll(async () => {
 const ship = defineJob('ship', { queue: 'unserved', signals: { paid: typed<number>() } })
 const undo = defineJob('undo', { input: typed<unknown>(), queue: 'unserved' })
 const hooked = defineJob('hooked', { queue: 'unserved', whenCancelled: undo })
-const updates = defineOutbox('updates', { message: typed<number>(), key: String })
+const updates = defineOutbox('updates', {
+  message: typed<number>(),
+  key: String,
+  onDead: 'continue',
+})
 const sales = defineStream('sales', { data: typed<number>() })
 // Longer than `eventually` waits, so that only a notification starts a job in time.
 const NO_POLL = { poll: '30s' } as const

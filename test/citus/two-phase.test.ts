@@ -35,7 +35,11 @@ const ship = defineJob('ship', once)
 const replaced = defineJob('replaced', { ...once, dedup: () => 'key' })
 const kept = defineJob('kept', { ...once, dedup: (name) => name, merge: 'keep' })
 const review = defineJob('review', { ...once, signals: { approved: typed<string>() } })
-const updates = defineOutbox('updates', { message: typed<string>(), key: () => 'key' })
+const updates = defineOutbox('updates', {
+  message: typed<string>(),
+  key: () => 'key',
+  onDead: 'continue',
+})
 const sales = defineStream('sales', { data: typed<string>() })
 
 test('a failed commit keeps no order, whatever call shared its transaction', async () => {

@@ -42,7 +42,12 @@ async function failEverywhere(mill: Mill): Promise<readonly string[]> {
     onDead: 'halt',
     retry: once.retry,
   })
-  const lagging = defineOutbox('lagging', { message: typed(), key: () => 'a', ...later })
+  const lagging = defineOutbox('lagging', {
+    message: typed(),
+    key: () => 'a',
+    onDead: 'continue',
+    ...later,
+  })
   const thrown = {
     retrying: failure(),
     text: MARKER,

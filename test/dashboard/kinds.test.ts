@@ -41,7 +41,11 @@ test('a job gets the declaration, and only an omitted computed queue from the ne
 
 test('a message without its key causes a warning, and a repeated request sends it once', async () => {
   await using t = await setup()
-  await publish(t.mill.worker().deliver(defineOutbox('crm', { message: input, key: String }), noop))
+  await publish(
+    t.mill
+      .worker()
+      .deliver(defineOutbox('crm', { message: input, key: String, onDead: 'continue' }), noop),
+  )
   const send = (more: object) =>
     boardOf(t.mill).post('api/jobs/enqueue', { kind: 'crm', input: '"a"', id, ...more })
   expect((await send({ id: undefined })).json).toMatchObject({

@@ -14,7 +14,7 @@ const hooks = defineOutbox('hooks', {
   onDead: 'halt',
   retry: { failures: 20, backoff: { type: 'fixed', base: '10m' } },
 })
-const mails = defineOutbox('mails', options)
+const mails = defineOutbox('mails', { ...options, onDead: 'continue' })
 const GAUGE = 'millrace_outbox_oldest_message_seconds'
 
 const read = async (mill: Mill, query = ''): Promise<unknown> =>

@@ -85,6 +85,7 @@ const CASES: Record<string, readonly [(t: ManualSetup) => Promise<unknown>, obje
         queue: 'q',
         message: typed<number>(),
         key: () => 'acme',
+        onDead: 'continue',
       })
       for (const n of [1, 2, 3]) await mill.send(hooks, n)
       await mill

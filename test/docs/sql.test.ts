@@ -27,7 +27,11 @@ const reindex = defineJob('reindex', {
   dedup: { key: ({ id }) => String(id) },
 })
 const order = defineJob('order', { signals: { paid: typed<{ cents: number }>() } })
-const updates = defineOutbox('updates', { message: typed<number>(), key: (n) => String(n) })
+const updates = defineOutbox('updates', {
+  message: typed<number>(),
+  key: (n) => String(n),
+  onDead: 'continue',
+})
 
 /** A worker whose queues `shipping` and `search` are paused, the application's role, and a role without privileges. */
 async function setup() {

@@ -9,7 +9,11 @@ import { until } from '../support/until.ts'
 
 const guide = readFileSync(new URL('../../docs/reference/recovery.md', import.meta.url), 'utf8')
 const flaky = defineJob('flaky', { retry: { failures: 2, backoff: { type: 'fixed', base: 10 } } })
-const hooks = defineOutbox('hooks', { message: typed<string>(), key: () => 'order' })
+const hooks = defineOutbox('hooks', {
+  message: typed<string>(),
+  key: () => 'order',
+  onDead: 'continue',
+})
 
 async function failOnce(mill: Mill): Promise<void> {
   const worker = mill.worker().handle(flaky, (_input, run) => {

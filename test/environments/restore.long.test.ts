@@ -105,7 +105,11 @@ test.skipIf(NATIVE === '')(
   },
 )
 
-const posts = defineOutbox('posts', { message: typed<number>(), key: () => 'ada' })
+const posts = defineOutbox('posts', {
+  message: typed<number>(),
+  key: () => 'ada',
+  onDead: 'continue',
+})
 
 test.skipIf(NATIVE === '')('a data-only restore keeps the order of an outbox', async () => {
   await using server = await startServer({ native: NATIVE })

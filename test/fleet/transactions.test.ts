@@ -23,7 +23,11 @@ const FOREIGN = 'another server or database than member "acme"'
 const ship = defineJob('ship')
 const keyed = defineJob('keyed', { input: typed<string>(), dedup: (input) => input })
 const orders = defineStream('orders', { data: typed<string>() })
-const webhooks = defineOutbox('webhooks', { message: typed<string>(), key: (text) => text })
+const webhooks = defineOutbox('webhooks', {
+  message: typed<string>(),
+  key: (text) => text,
+  onDead: 'continue',
+})
 const WRITTEN = 'select from millrace.jobs union all select from millrace.event_inbox'
 
 let own: FreshDatabase

@@ -16,7 +16,12 @@ import { until } from '../support/until.ts'
 const hook = defineJob('hook', { input: typed<unknown>(), queue: 'sync', group: 'hook' })
 const child = defineJob('child', { queue: 'sync' })
 const bulk = defineJob('bulk', { queue: 'sync', group: 'bulk' })
-const outbox = defineOutbox('mail', { message: typed<string>(), key: (key) => key, group: 'mail' })
+const outbox = defineOutbox('mail', {
+  message: typed<string>(),
+  key: (key) => key,
+  onDead: 'continue',
+  group: 'mail',
+})
 const sync = defineJob('sync', {
   dedup: { key: () => undefined, acrossGroups: true },
   input: typed<string>(),

@@ -189,7 +189,7 @@ test('intended waits have no finding and no alert in a week', async () => {
     retry: { failures: 100, backoff: { type: 'fixed', base: '8h' } },
   })
   const index = defineJob('index', { dedup: { ...key, debounce: '1d' } })
-  const hooks = defineOutbox('hooks', { message: typed<number>(), ...key })
+  const hooks = defineOutbox('hooks', { message: typed<number>(), ...key, onDead: 'continue' })
   const tried = new Set<number>()
   const waits = defineHandlers()
     .handle(trial, (_input, run) => run.sleep('trial', '30d'))

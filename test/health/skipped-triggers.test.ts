@@ -5,7 +5,11 @@ import { setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
-const posts = defineOutbox("Ada's posts", { message: typed<number>(), key: () => 'ada' })
+const posts = defineOutbox("Ada's posts", {
+  message: typed<number>(),
+  key: () => 'ada',
+  onDead: 'continue',
+})
 const plain = defineJob('plain')
 const undo = defineJob('undo', { input: typed<unknown>() })
 const order = defineJob('order', { whenDead: undo, whenCancelled: undo })

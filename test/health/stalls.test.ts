@@ -55,6 +55,7 @@ const BLOCKERS = {
       const outbox = defineOutbox('sync', {
         message: typed<number>(),
         key: () => SECRET,
+        onDead: 'continue',
         queue: 'default',
         retry,
       })
@@ -201,7 +202,12 @@ test('one failing job among the holders of many slots is silent', SLOW, async ()
 
 test('among many failing messages, runs-fail names the one that blocks others', SLOW, async () => {
   await using t = await openWithWorker()
-  const outbox = defineOutbox('sync', { message: typed<number>(), key: String, retry })
+  const outbox = defineOutbox('sync', {
+    message: typed<number>(),
+    key: String,
+    onDead: 'continue',
+    retry,
+  })
   await Promise.all(Array.from({ length: 100 }, (_, n) => t.mill.send(outbox, n)))
   const { id } = await t.mill.send(outbox, 100)
   await t.mill.send(outbox, 100)
@@ -215,7 +221,12 @@ test('among many failing messages, runs-fail names the one that blocks others', 
 
 test('with a target, an older delayed message does not hide a failing one', SLOW, async () => {
   await using t = await openWithWorker()
-  const outbox = defineOutbox('sync', { message: typed<string>(), key: String, retry })
+  const outbox = defineOutbox('sync', {
+    message: typed<string>(),
+    key: String,
+    onDead: 'continue',
+    retry,
+  })
   await t.mill.send(outbox, 'delayed', { delay: '1d' })
   await t.mill.send(outbox, 'delayed')
   t.mill.advance('1m')

@@ -108,20 +108,27 @@ test('a dead child with progress stays for another day while its parent can be r
   expect(await idsOf(t, KEPT_LONGER)).toEqual(['ofDue', ...postponed])
 })
 
-test('a dead message stays only while it halts a later message of its outbox and key', async () => {
-  await using t = await manualSetup()
-  await prune(t, {
-    retried: { state: 'pending', rows: { outbox_line: { key: 'a' } } },
-    haltsNone: { isDue, rows: { outbox_line: { key: 'a' } } },
-    cancelled: { state: 'cancelled', rows: { outbox_line: { key: 'a' } } },
-    ofOtherOutbox: { state: 'pending', rows: { outbox_line: { key: 'a', kind: 'other' } } },
-    skipped: { isDue, rows: { outbox_line: { key: 'b', is_over: true } } },
-    continues: { isDue, rows: { outbox_line: { key: 'b', halts: false } } },
-    halts: { isDue, rows: { outbox_line: { key: 'b' } } },
-    waiting: { state: 'pending', rows: { outbox_line: { key: 'b' } } },
-  })
-  expect(await idsOf(t, KEPT_LONGER)).toEqual(['halts'])
-})
+test.each(['retention', 'cleanup'] as const)(
+  '%s spares a message only while it halts its key',
+  async (deletion) => {
+    await using t = await manualSetup()
+    await prune(
+      t,
+      {
+        haltsNone: { isDue, rows: { outbox_line: { key: 'a' } } },
+        completed: { isDue, state: 'completed', rows: { outbox_line: { key: 'b' } } },
+        skipped: { isDue, rows: { outbox_line: { key: 'b', is_over: true } } },
+        continues: { isDue, rows: { outbox_line: { key: 'b', halts: false } } },
+        halts: { isDue, rows: { outbox_line: { key: 'b' } } },
+        waiting: { state: 'pending', rows: { outbox_line: { key: 'b' } } },
+        plain: { isDue },
+      },
+      deletion,
+    )
+    const kept = await idsOf(t, 'select job_id from finished')
+    expect(kept).toEqual(['halts', 'haltsNone'])
+  },
+)
 
 test.each(['parent', 'formerParent'])(
   'the link from a deleted %s stays only if an erasure needs it to find a job',

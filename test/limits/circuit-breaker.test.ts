@@ -338,7 +338,12 @@ describe('other handlers', () => {
 
   test('an outbox keeps its messages and their order', async () => {
     await using mill = await openMill()
-    const outbox = defineOutbox('hooks', { message: input, key: () => 'k', retry: { failures: 2 } })
+    const outbox = defineOutbox('hooks', {
+      message: input,
+      key: () => 'k',
+      onDead: 'continue',
+      retry: { failures: 2 },
+    })
     const [breaker, provider] = [breakerWith({ threshold: 2 }), providerOf(mill, 300)]
     for (const name of 'abc') await mill.send(outbox, name)
     const handlers = defineHandlers().deliver(outbox, (name, delivery) =>

@@ -49,7 +49,13 @@ test.each<[string, { isKeyed?: false; group?: string }, RateLimitedOptions, stri
 ])('a message holds %s', async (_title, { isKeyed = true, group }, options, expected) => {
   await using mill = await openMill()
   const key = isKeyed ? (name: string) => name.charAt(0) : undefined
-  const outbox = defineOutbox('hooks', { message: input, key, queue: 'hooks', retry })
+  const outbox = defineOutbox('hooks', {
+    message: input,
+    key,
+    onDead: 'continue',
+    queue: 'hooks',
+    retry,
+  })
   const started: string[] = []
   await mill.send(outbox, 'a1', { group })
   for (const name of ['a2', 'b1']) await mill.send(outbox, name, { group, delay: '1m' })

@@ -199,6 +199,7 @@ test(
     const hooks = defineOutbox('hooks', {
       message: input,
       key: (name) => name.slice(0, 1),
+      onDead: 'continue',
       retry: { failures: 1 },
     })
     const started: string[] = []

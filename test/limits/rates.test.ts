@@ -265,6 +265,7 @@ test(
     const hooks = defineOutbox('hooks', {
       message: input,
       key: (name) => name.slice(0, 1),
+      onDead: 'continue',
       queue: 'hooks',
       group: 'acme',
       retry: { backoff: { type: 'fixed', base: 50 } },

@@ -10,7 +10,11 @@ import { startOpenTelemetry } from '../support/open-telemetry.ts'
 import { until } from '../support/until.ts'
 
 const visit = defineJob('visit')
-const hooks = defineOutbox('hooks', { message: typed<string>(), key: (key) => key })
+const hooks = defineOutbox('hooks', {
+  message: typed<string>(),
+  key: (key) => key,
+  onDead: 'continue',
+})
 const orders = defineStream('orders', { data: typed<number>() })
 
 /** Starts a span for each connect and query, as the instrumentation of pg does. */

@@ -7,7 +7,11 @@ const message = typed<string>()
 
 test('a copy with a new input and its outbox is not overtaken in its new key', async () => {
   await using t = await setup()
-  const letters = defineOutbox('letters', { message, key: (letter) => letter.split(' ')[0] })
+  const letters = defineOutbox('letters', {
+    message,
+    key: (letter) => letter.split(' ')[0],
+    onDead: 'continue',
+  })
   const { id } = await t.mill.send(letters, 'bob later', { delay: '1h' })
   await t.mill.jobs.copy(id, { input: 'ada 1', kind: letters })
   await t.mill.send(letters, 'ada 2')

@@ -1,15 +1,13 @@
 import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
-import { pruneJobs } from '../../src/jobs/retention-statements.ts'
 import { defineOutbox } from '../../src/outbox/outbox.ts'
 import { GiveUp } from '../../src/worker/settle/control-errors.ts'
-import { executorOn } from '../support/executor.ts'
-import { assertEachJobInOneTable, countRows, manualSetup, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../support/mill.ts'
 import type { Setup, SetupOptions } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 const message = typed<string>()
-const continuing = defineOutbox('going', { message, key: () => 'k' })
+const continuing = defineOutbox('going', { message, key: () => 'k', onDead: 'continue' })
 const halting = defineOutbox('halting', { message, key: () => 'k', onDead: 'halt' })
 
 interface Bench extends Setup {
@@ -129,14 +127,14 @@ test(
 )
 
 test(
-  'a halted key continues within a second after its dead message was cleaned up',
+  'a halted key continues within a second after its dead message was removed',
   { tags: ['slow'] },
   async () => {
     await using t = await bench()
     t.rejected.add('a')
     await send(t, halting, 'ab')
     await until(async () => (await t.mill.outboxes.halted()).length === 1)
-    await t.mill.jobs.cleanup({ finishedBefore: 0, state: 'dead' })
+    await t.mill.jobs.remove({ kind: 'halting', state: 'dead' })
     await until(() => t.names.length === 1)
     expect(t.names).toEqual(['b'])
     await until(async () => (await t.sql.query('select from outbox_line')).rows.length === 0)
@@ -220,50 +218,3 @@ test(
     expect(await t.mill.jobs.explain(idOf('a'))).not.toHaveProperty('blocks')
   },
 )
-
-/** The outboxes that are still halted after retention. Each has a message behind its dead one. */
-async function haltedAfterRetention({ cancelsNext = false } = {}): Promise<readonly string[]> {
-  await using t = await manualSetup()
-  const kept = defineOutbox('kept', {
-    message,
-    key: () => 'k',
-    onDead: 'halt',
-    keep: { dead: 'forever' },
-  })
-  const limited = defineOutbox('limited', {
-    message,
-    key: () => 'k',
-    onDead: 'halt',
-    keep: { dead: '1h' },
-  })
-  const worker = t.mill.worker()
-  for (const outbox of [halting, kept, limited]) {
-    await t.mill.send(outbox, 'a')
-    await t.mill.send(outbox, 'b')
-    worker.deliver(outbox, () => Promise.reject(new GiveUp('rejected')))
-  }
-  await worker.start()
-  await until(async () => (await t.mill.outboxes.halted()).length === 3)
-  await worker.stop()
-  if (cancelsNext) await t.mill.jobs.cancel({ state: 'pending' })
-  await using executor = await executorOn(t)
-  const params = { most: 10, now: '2100-01-01T00:00:00Z' }
-  await executor.lane('maintenance').run(pruneJobs, params)
-  return (await t.mill.outboxes.halted()).map(({ outbox }) => outbox)
-}
-
-test(
-  "retention does not resume a halted key if keep.dead is 'forever'",
-  { tags: ['slow'] },
-  async () => {
-    expect(await haltedAfterRetention()).toContain('kept')
-  },
-)
-
-test('retention resumes a halted key only if the outbox has its own keep.dead', async () => {
-  expect((await haltedAfterRetention()).toSorted()).toEqual(['halting', 'kept'])
-})
-
-test('retention deletes a halting message for which none waits', { tags: ['slow'] }, async () => {
-  expect(await haltedAfterRetention({ cancelsNext: true })).toEqual(['kept'])
-})

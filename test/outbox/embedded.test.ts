@@ -24,6 +24,7 @@ test('on an embedded database messages are delivered in order per key too, in tr
   const mails = defineOutbox('mails', {
     message: typed<string>(),
     key: (name) => name.slice(0, 1),
+    onDead: 'continue',
   })
   await mill
     .worker()

@@ -10,7 +10,12 @@ import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
 const message = typed<string>()
-const mails = defineOutbox('mails', { message, key: () => 'k', retry: { failures: 1 } })
+const mails = defineOutbox('mails', {
+  message,
+  key: () => 'k',
+  onDead: 'continue',
+  retry: { failures: 1 },
+})
 
 const loose = defineOutbox('loose', { message })
 

@@ -12,7 +12,7 @@ import { until } from '../support/until.ts'
 const HAND_OVER = 'complete_and_hand_over_keys'
 // The key of "a1" is "a".
 const key = (name: string): string => name.slice(0, 1)
-const hooks = defineOutbox('hooks', { message: typed<string>(), key })
+const hooks = defineOutbox('hooks', { message: typed<string>(), key, onDead: 'continue' })
 const job = defineJob('job', { input: typed<string>() })
 
 const named = (prefix: string, count: number): string[] => range(count).map((n) => `${prefix}${n}`)
@@ -344,7 +344,10 @@ test('a successor that is delayed, cancelled or in another queue is not started 
   await t.mill.jobs.cancel((await t.mill.send(hooks, 'b1')).id)
   await t.mill.send(hooks, 'b2')
   await t.mill.send(hooks, 'c0')
-  await t.mill.send(defineOutbox('hooks', { message: typed<string>(), key, queue: 'other' }), 'c1')
+  await t.mill.send(
+    defineOutbox('hooks', { message: typed<string>(), key, onDead: 'continue', queue: 'other' }),
+    'c1',
+  )
   await sendAll(t, ['a2', 'c2'])
   const seen: string[] = []
   const handlers = defineHandlers().deliver(hooks, (name) => void seen.push(name))

@@ -126,6 +126,7 @@ test(
     const limited = defineOutbox('limited', {
       message: typed<string>(),
       key: () => 'k',
+      onDead: 'continue',
       queue: 'limited',
       limits: { concurrency: 1, counts: 'jobs' },
     })

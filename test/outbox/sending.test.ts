@@ -86,6 +86,12 @@ const INVALID_DEFINITIONS: readonly (readonly [
   ['no schema', 'x', {}, /not a Standard Schema/],
   ['an option that only jobs have', 'x', { message: typed(), merge: 'keep' }, /no such option/],
   ['a key that is not a function', 'x', { message: typed(), key: 'k' }, /function of the message/],
+  [
+    'a key without onDead',
+    'x',
+    { message: typed(), key: String },
+    /outbox "x" has a key.*onDead: 'halt'.*onDead: 'continue'/,
+  ],
   ['an unknown onDead', 'x', { message: typed(), onDead: 'stop' }, /'halt'/],
   [
     'a function where a value is expected',
@@ -104,6 +110,7 @@ test('the key comes from the call, else from the parsed message, and the deliver
   const keyed = defineOutbox('keyed', {
     message: strict,
     key: (parsed) => (parsed === 'parsed none' ? undefined : parsed),
+    onDead: 'continue',
     retry: { failures: 3 },
   })
   const seen = new Map<string, Delivery>()

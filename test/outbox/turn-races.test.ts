@@ -94,7 +94,11 @@ test('a message that arrives while another session finds its key empty still bec
 
 test('a statement that stalls while other sessions continue makes no second message due', async () => {
   await using t = await setup()
-  const other = defineOutbox('mails', { message: typed<string>(), key: () => 'x' })
+  const other = defineOutbox('mails', {
+    message: typed<string>(),
+    key: () => 'x',
+    onDead: 'continue',
+  })
   const [a = ''] = await send(t, 'a', 'b')
   const [late, holder] = [await t.session(), await t.session()]
   await runTakeTurns(t, t.sql)

@@ -7,7 +7,11 @@ import { until } from '../support/until.ts'
 
 // A message is due from the moment that it gets the turn of its key, not from the moment that it was sent.
 
-const hooks = defineOutbox('hooks', { message: typed<string>(), key: (tenant) => tenant })
+const hooks = defineOutbox('hooks', {
+  message: typed<string>(),
+  key: (tenant) => tenant,
+  onDead: 'continue',
+})
 const reset = defineJob('reset')
 
 test('a new job and a quiet key wait for one message of each busy key, not for the backlog', async () => {

@@ -32,7 +32,7 @@ function defineAll(schema: Schema<Order, Order>) {
     }),
     receiver: defineJob('receiver', { signals: { order: schema } }),
     stream: defineStream('stream', { data: schema }),
-    outbox: defineOutbox('outbox', { message: schema, key: tenantOf }),
+    outbox: defineOutbox('outbox', { message: schema, key: tenantOf, onDead: 'continue' }),
     parent: defineJob('parent', { input: schema, output: schema, carry: { lines: [0] } }),
   }
 }

@@ -10,7 +10,11 @@ import type { FlowHandler } from '../workflows/flows.ts'
 export const KEY = 'order "7"'
 const dedup = { key: KEY, scope: 'pending' } as const
 const refund = defineJob('refund', { input: typed<HookInput>() })
-const updates = defineOutbox('updates', { message: typed<number>(), key: () => KEY })
+const updates = defineOutbox('updates', {
+  message: typed<number>(),
+  key: () => KEY,
+  onDead: 'continue',
+})
 
 async function pending({ mill }: Setup): Promise<string> {
   return (await mill.enqueue(flow, undefined, { dedup })).id

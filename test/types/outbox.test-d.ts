@@ -35,7 +35,13 @@ test('a message has the schema’s input type when sent, and its output type whe
   // @ts-expect-error an outbox has messages
   defineOutbox('x', {})
   // @ts-expect-error a key is a string
-  defineOutbox('x', { message: typed<number>(), key: (n) => n })
+  defineOutbox('x', { message: typed<number>(), key: (n) => n, onDead: 'continue' })
+  // @ts-expect-error a key needs onDead
+  defineOutbox('x', { message: typed<number>(), key: (n) => n.toFixed() })
+  // @ts-expect-error undefined is no choice
+  defineOutbox('x', { message: typed<number>(), key: String, onDead: undefined })
+  defineOutbox('x', { message: typed<number>(), key: undefined })
+  defineOutbox('x', { message: typed<number>(), onDead: 'halt' })
   // @ts-expect-error there is no such policy
   defineOutbox('x', { message: typed<number>(), onDead: 'stop' })
   // @ts-expect-error messages are not merged

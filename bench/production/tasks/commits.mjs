@@ -30,7 +30,11 @@ const WRITES = {
     return (tx, number) => mill.in(tx).publish(stream, { number })
   },
   message({ mill }, { defineOutbox, typed }) {
-    const outbox = defineOutbox('orders', { message: typed(), key: ({ key }) => key })
+    const outbox = defineOutbox('orders', {
+      message: typed(),
+      key: ({ key }) => key,
+      onDead: 'continue',
+    })
     return (tx, number) => mill.in(tx).send(outbox, { key: `order-${number % KEYS}` })
   },
 }

@@ -31,7 +31,11 @@ const WORKLOADS = {
     return (producer, input) => producer.enqueue(kind, input)
   },
   async message({ mill, library: { defineOutbox, typed } }, onDone) {
-    const outbox = defineOutbox('orders', { message: typed(), key: ({ key }) => key })
+    const outbox = defineOutbox('orders', {
+      message: typed(),
+      key: ({ key }) => key,
+      onDead: 'continue',
+    })
     await mill.worker().deliver(outbox, onDone).start()
     return (producer, input) => producer.mill.send(outbox, input)
   },

@@ -58,7 +58,11 @@ function orderedQueueOf(client, { isGroup, backlog }) {
     }
   }
   const { defineOutbox, typed } = library
-  const outbox = defineOutbox(KIND.name, { message: typed(), key: ({ group }) => group })
+  const outbox = defineOutbox(KIND.name, {
+    message: typed(),
+    key: ({ group }) => group,
+    onDead: 'continue',
+  })
   return {
     async send(list) {
       for (const message of list) await mill.send(outbox, message)

@@ -189,8 +189,8 @@ begin
     key_fields := concat_ws(',', '"isWithinGroup":true', key_fields);
   end if;
 
-  if settings - '{queue,group,priority}'::text[] <> '{}' then
-    fields := millrace.policy_fields(settings);
+  if settings - '{queue,group,priority}'::text[] <> '{}' or declared -> 'outbox' -> 'halts' = 'true' then
+    fields := millrace.policy_fields(settings || coalesce(declared -> 'outbox', '{}'));
     if expires_at is null and settings ->> 'expiresAfterMs' is not null then
       if greatest(
         extract(epoch from pending.due_at - job.created_at) * 1000,

@@ -1,4 +1,5 @@
 -- Statements search the text of the options, so it has the field order of the client, and no spaces.
+-- Besides the settings, the argument may have `halts`, from the declaration of an outbox.
 create or replace function millrace.policy_fields(settings jsonb) returns text
 language plpgsql stable
 as $body$
@@ -7,7 +8,7 @@ declare
   keep text;
 begin
   if not jsonb_exists_any(settings, '{failures,backoff}') then
-    settings := settings || '{"failures":50}';
+    settings := settings || case when settings -> 'halts' = 'true' then '{"failures":600}'::jsonb else '{"failures":50}' end;
     backoff := '"capMs":600000';
   elsif settings -> 'backoff' is not null then
     backoff := concat_ws(',',

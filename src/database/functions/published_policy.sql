@@ -37,8 +37,10 @@ begin
     else '{}'
   end;
   lease_ms := coalesce(settings -> 'leaseMs', '60000')::bigint;
-  if settings <> '{}' then
-    fields := millrace.policy_fields(settings - '{cost,keepCompleted,keepCancelled,keepDead}'::text[]);
+  if settings <> '{}' or declared -> 'outbox' -> 'halts' = 'true' then
+    fields := millrace.policy_fields(
+      (settings - '{cost,keepCompleted,keepCancelled,keepDead}'::text[]) || coalesce(declared -> 'outbox', '{}')
+    );
   else
     -- What policy_fields would return, without the cost of the call.
     fields := '"failures":50,"backoff":{"capMs":600000}';

@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { BLOCKS_CHILDREN, isUnneeded, removedWith } from '../retention-statements.ts'
+import { BLOCKS_CHILDREN, haltsKey, isUnneeded, removedWith } from '../retention-statements.ts'
 
 export type CleanupParams = {
   readonly states: string
@@ -41,6 +41,7 @@ matching as (
     and finished_at < $before::text::timestamptz
     and ($kind::text is null or kind = $kind::text)
     and ${isUnneeded('seen')}
+    and ${haltsKey('seen')} is not true
 )`
 
 // A record that another session is moving or deleting is locked, and so skipped. If the job was retried, its payload stays.

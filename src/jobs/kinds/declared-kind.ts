@@ -7,6 +7,7 @@ import { definitionFrom } from '../define/definition.ts'
 import type { Definition } from '../define/definition.ts'
 import { kindFrom } from '../define/kind.ts'
 import type { JobKind } from '../define/kind.ts'
+import { HALTING_RETRY } from '../define/policy.ts'
 import { getDeclaration } from './kind-statements.ts'
 
 /** The declaration that applies. Null if no worker has published the kind. */
@@ -41,6 +42,7 @@ export function constantDefinition(name: string, declaration: Declaration): Defi
     // `stampOptions` marks a kind with options for steps as a workflow.
     steps: isWorkflow ? { failures: 1 } : {},
     ...(limits !== undefined && { limits }),
+    ...(declaration.outbox?.halts === true && { defaultRetry: HALTING_RETRY }),
     ...(hooks.length > 0 && {
       hooks: hooks.map((hook) => ({
         option: hook.option,

@@ -8,6 +8,7 @@ const { show } = useBrowser()
 const hooks = defineOutbox('webhooks', {
   message: typed<string>(),
   key: (tenant) => tenant,
+  onDead: 'continue',
   retry: { backoff: { type: 'fixed', base: '1h' } },
 })
 

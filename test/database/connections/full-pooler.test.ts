@@ -18,7 +18,7 @@ const keyed = defineJob('keyed', {
 })
 const checked = defineJob('checked', { input: z.number().refine(async () => true) })
 const outer = defineJob('outer', { lease: '1h', timeout: '1h', retry: { failures: 1 } })
-const outbox = defineOutbox('outbox', { message: number, key: () => 'k' })
+const outbox = defineOutbox('outbox', { message: number, key: () => 'k', onDead: 'continue' })
 const events = defineStream('events', { data: number })
 const trigger = defineStream('trigger', { data: number })
 

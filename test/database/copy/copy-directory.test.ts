@@ -19,7 +19,11 @@ const folder = mkdtempSync(join(tmpdir(), 'millrace-copy-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 const order = defineJob('order', { signals: { paid: typed<number>() } })
-const webhooks = defineOutbox('webhooks', { message: typed<number>(), key: () => 'one' })
+const webhooks = defineOutbox('webhooks', {
+  message: typed<number>(),
+  key: () => 'one',
+  onDead: 'continue',
+})
 const PAYLOAD = String.raw`{ "b": 1.0e2,"b":12345678901234567890123, "a":"\u0000\ud800 😀" }`
 
 const CONTENTS = `

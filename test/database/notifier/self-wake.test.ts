@@ -32,7 +32,11 @@ test.each([
 )
 
 test('a single message, and the end of a single child, wake each loop once', async () => {
-  const mails = defineOutbox('mails', { message: typed<string>(), key: (name) => name })
+  const mails = defineOutbox('mails', {
+    message: typed<string>(),
+    key: (name) => name,
+    onDead: 'continue',
+  })
   const parent = defineJob('parent', { input: typed<string>() })
   const child = defineJob('child', { input: typed<string>() })
   await using t = await manualSetup()

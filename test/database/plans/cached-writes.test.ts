@@ -19,7 +19,11 @@ const order = defineJob('order', {
   dedup: { key: (key) => key, scope: 'pending' },
   signals: { paid: typed<number>() },
 })
-const mails = defineOutbox('mails', { message: typed<string>(), key: (key) => key })
+const mails = defineOutbox('mails', {
+  message: typed<string>(),
+  key: (key) => key,
+  onDead: 'continue',
+})
 
 async function writeAll(mill: Mill, sql: Client, key: string): Promise<void> {
   const { id, outcome } = await mill.in(sql).enqueue(order, key)

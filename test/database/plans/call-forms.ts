@@ -115,7 +115,7 @@ const order = defineJob('order', {
 })
 const clicks = defineStream('clicks', { data: input })
 const mails = defineOutbox('mails', { message: input })
-const changes = defineOutbox('changes', { message: input, key })
+const changes = defineOutbox('changes', { message: input, key, onDead: 'continue' })
 
 /** The calls that work inside and outside a transaction. */
 export const PRODUCER_FORMS: readonly CallForm<TransactionProducer>[] = [

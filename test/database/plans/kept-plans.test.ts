@@ -79,7 +79,7 @@ const FEATURES: Readonly<Record<string, Feature>> = {
     return (producer) => producer.enqueue(parent)
   },
   async 'an outbox key'(mill, done) {
-    const outbox = defineOutbox('changes', { message: input, key })
+    const outbox = defineOutbox('changes', { message: input, key, onDead: 'continue' })
     await mill.worker().deliver(outbox, done).start()
     return (producer, number) => producer.send(outbox, number)
   },

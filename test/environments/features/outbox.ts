@@ -6,6 +6,7 @@ import { eventually } from '../eventually.ts'
 const webhooks = defineOutbox('webhooks', {
   message: typed<{ to: string; n: number }>(),
   key: ({ to }) => to,
+  onDead: 'continue',
   retry: { failures: 3, backoff: { type: 'fixed', base: 1, jitter: 0 } },
 })
 

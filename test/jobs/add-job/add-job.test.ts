@@ -172,7 +172,11 @@ describe('add_job', () => {
 
 test('an outbox delivers messages from SQL and TypeScript in the order of their commits', async () => {
   await using t = await setup()
-  const outbox = defineOutbox('ledger', { message: typed<number>(), key: () => 'key' })
+  const outbox = defineOutbox('ledger', {
+    message: typed<number>(),
+    key: () => 'key',
+    onDead: 'continue',
+  })
   const delivered: number[] = []
   await t.mill
     .worker({ concurrency: 5 })

@@ -245,7 +245,7 @@ test('a name is refused if the kind computes an option', async () => {
 
 test('the messages of a key keep their order across the move', SLOW, async () => {
   await using t = await manualSetup()
-  const options = { message: input, key: () => 'k' }
+  const options = { message: input, key: () => 'k', onDead: 'continue' } as const
   const limited = defineOutbox('hooks', { ...options, queue: 'out', group: (text) => text })
   for (const text of ['c', 'b']) await t.mill.send(defineOutbox('hooks', options), text)
   await t.mill.send(limited, 'a')

@@ -95,7 +95,7 @@ test(
       signals: { paid: input },
     })
     const throttled = defineJob('throttled', { input, dedup: { key: String, throttle: '1m' } })
-    const outbox = defineOutbox('outbox', { message: input, key: String })
+    const outbox = defineOutbox('outbox', { message: input, key: String, onDead: 'continue' })
     const session = await begin(t)
     const mill = t.mill.in(session)
     for (const key of keys('a', 30)) {

@@ -89,7 +89,7 @@ test('a call that sets one of the two values drops both defaults', async () => {
 test('messages, schedules and hooks store the default', async () => {
   await using t = await manualSetup()
   const hook = defineJob('hook', { input: typed<HookInput>() })
-  await t.mill.send(defineOutbox('events', { message: input, key: String }), 1)
+  await t.mill.send(defineOutbox('events', { message: input, key: String, onDead: 'continue' }), 1)
   await t.mill.schedule('daily', { every: '1d', kind: mail, input: 1 })
   await t.mill.enqueue(defineJob('order', { retry: { failures: 2 }, whenDead: hook }))
   const { rows } = await t.sql.query(

@@ -131,7 +131,7 @@ test('a signal and the result of a step have the same default in a replay', asyn
 
 test('each delivery of a message has the same default', async () => {
   await using mill = await open()
-  const outbox = defineOutbox('mails', { message: keyed, key: ({ to }) => to })
+  const outbox = defineOutbox('mails', { message: keyed, key: ({ to }) => to, onDead: 'continue' })
   const keys: string[] = []
   await mill.send(outbox, ADA)
   await mill.drain(defineHandlers().deliver(outbox, failingOnce(keys)), DAY)

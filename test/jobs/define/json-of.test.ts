@@ -175,7 +175,11 @@ test(
     expect(await mill.jobs.get(id)).toMatchObject({ result: [ISO, ISO] })
     expect((await runHandler(handlers, child)).result).toEqual({ at: ISO })
 
-    const outbox = defineOutbox('hooks', { message: dated, key: (message) => message.at })
+    const outbox = defineOutbox('hooks', {
+      message: dated,
+      key: (message) => message.at,
+      onDead: 'continue',
+    })
     await mill.send(outbox, { at })
     expect(await mill.sent(outbox)).toEqual([{ at: ISO }])
     const stream = defineStream('payments', { data: dated })

@@ -36,6 +36,7 @@ const priced = defineJob('priced', {
 const mails = defineOutbox('mails', {
   message: typed<string>(),
   key: (to) => to,
+  onDead: 'continue',
   retry,
   timeout: '1s',
 })

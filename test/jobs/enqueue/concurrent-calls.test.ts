@@ -27,7 +27,7 @@ test('calls in a transaction keep their order if a schema is asynchronous', asyn
   await using t = await setup()
   using validation = gate()
   const schema = slowSchema(validation)
-  const outbox = defineOutbox('outbox', { message: schema, key: () => 'k' })
+  const outbox = defineOutbox('outbox', { message: schema, key: () => 'k', onDead: 'continue' })
   const stream = defineStream('stream', { data: schema })
   const latest = defineJob('latest', { input: schema, dedup: () => 'k' })
   const receiver = defineJob('receiver', { signals: { number: schema } })
@@ -58,7 +58,11 @@ test.each(['in', 'outside of'])(
     // The first call logs a warning when its read has ended. The call that is made then needs another read.
     const warn = (): void => void calls.push(producer.send(outbox, 2))
     await using t = await manualSetup({ logger: { debug() {}, info() {}, warn, error() {} } })
-    const outbox = defineOutbox('outbox', { message: typed<number>(), key: () => 'k' })
+    const outbox = defineOutbox('outbox', {
+      message: typed<number>(),
+      key: () => 'k',
+      onDead: 'continue',
+    })
     t.clock.advance(6_000)
     await t.sql.query('begin')
     const producer: Producer = where === 'in' ? t.mill.in(t.sql) : t.mill

@@ -129,7 +129,12 @@ test('a duration in expires must end after the job is due, wherever it is set', 
   const save = defineJob('save', { expires: '1h', dedup: { key, debounce: '2h' } })
   await expect(mill.enqueue(save)).rejects.toThrow(NEVER_RUNS)
   await expect(mill.schedule('s', { kind: save, every: '1d' })).rejects.toThrow(NEVER_RUNS)
-  const outbox = defineOutbox('outbox', { message: input, key: String, queue: 'brief' })
+  const outbox = defineOutbox('outbox', {
+    message: input,
+    key: String,
+    onDead: 'continue',
+    queue: 'brief',
+  })
   await expect(mill.send(outbox, 1, { delay: '2h' })).rejects.toThrow(NEVER_RUNS)
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 

@@ -22,7 +22,6 @@ export const SCHEDULES_AND_RETENTION: readonly Reason[] = [
     conditions: {
       expire_jobs: readyRow('wanted.id'),
       fire_schedules: [...readyRow('s.last_job_id'), ...readyRow('e.id')],
-      prune_jobs: readyRow('w.job_id'),
     },
   },
   {
@@ -37,11 +36,6 @@ export const SCHEDULES_AND_RETENTION: readonly Reason[] = [
       prune_jobs: ['parent_id between (select min_id from ids) and (select max_id from ids)'],
       write_schedule_jobs: ['s.schedule = any (array(select jsonb_object_keys(updates) from x))'],
     },
-  },
-  {
-    reason:
-      'It selects a partial index. A message that is over is not pending, which is checked too.',
-    conditions: { prune_jobs: ['not w.is_over'] },
   },
   {
     reason: 'It only skips the lookups for each job if no child is open.',

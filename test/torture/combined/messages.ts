@@ -31,6 +31,7 @@ export async function sendMixedMessages({
   const outbox = defineOutbox(queue, {
     message: z.number().refine((number) => pause(number === 1 ? 50 : 0, true)),
     key: () => 'key',
+    onDead: 'continue',
     queue,
     lease: '10m',
     limits: { concurrency: 1, counts: 'jobs' },

@@ -30,6 +30,7 @@ const POLICY = {
 export const outbox: OutboxDefinition<OutboxTypes> = defineOutbox('ordered', {
   message: typed<Message>(),
   key: ({ key }) => key,
+  onDead: 'continue',
   ...POLICY,
 })
 

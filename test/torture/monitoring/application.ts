@@ -68,6 +68,7 @@ export const rated: Outbox<'rated'> = defineOutbox('rated', {
   message: input,
   retry,
   key,
+  onDead: 'continue',
   limits: { rate: { limit: 1, per: '10m' } },
 })
 

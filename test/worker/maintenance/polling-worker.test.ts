@@ -36,7 +36,10 @@ test('a polling worker announces what its maintenance makes due, but not what it
   await expireLease(t)
   await mill.schedule('plain', { every: '1m', kind: other, queue: 'plain', overlap: 'allow' })
   await mill.schedule('keyed', { every: '1m', kind: other, queue: 'keyed', dedup: 'a' })
-  await mill.send(defineOutbox('mails', { message, queue: 'released', key: () => 'a' }), 1)
+  await mill.send(
+    defineOutbox('mails', { message, queue: 'released', key: () => 'a', onDead: 'continue' }),
+    1,
+  )
   await mill.publish(orders, { n: 1 })
   await mill.enqueue(own)
   expect(await received()).toEqual(['schedules', 'schedules'])

@@ -172,7 +172,11 @@ test('undoing the cancel of a parent leaves its child refused', async () => {
 
 test('a refused message keeps its place and its refusal through a cancel and its undo', async () => {
   await using mill = await testMill({ database: await poolOfFile() })
-  const hooks = defineOutbox('hooks', { message: typed<number>(), key: () => 'one' })
+  const hooks = defineOutbox('hooks', {
+    message: typed<number>(),
+    key: () => 'one',
+    onDead: 'continue',
+  })
   const delivered: number[] = []
   const release = (delay: number) =>
     defineHandlers().deliver(hooks, async (n) => {

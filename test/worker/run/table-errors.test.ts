@@ -7,7 +7,11 @@ import { until } from '../../support/until.ts'
 
 const once = defineJob('once', { carry: 0, retry: { failures: 1 }, timeout: '1s' })
 const child = defineJob('child')
-const hooks = defineOutbox('hooks', { message: typed<string>(), key: () => 'key' })
+const hooks = defineOutbox('hooks', {
+  message: typed<string>(),
+  key: () => 'key',
+  onDead: 'continue',
+})
 
 type Handler = (run: Run<typeof once>) => Promise<unknown>
 

@@ -18,7 +18,12 @@ const options = {
 } as const
 const limited = defineJob('limited', { ...options, queue: 'one', limits: { concurrency: 1 } })
 const plain = defineJob('plain', options)
-const updates = defineOutbox('updates', { ...options, message: typed<string>(), key: () => 'a' })
+const updates = defineOutbox('updates', {
+  ...options,
+  message: typed<string>(),
+  key: () => 'a',
+  onDead: 'continue',
+})
 const passOn: Middleware = (_, next) => next()
 
 type Work = () => Promise<void>

@@ -1,6 +1,9 @@
 import { encodeOptions, storedFields } from '../../../core/job-options.ts'
+import { queueOf } from '../../../core/stored-queue.ts'
+import { chosenSettings } from '../../../jobs/define/chosen-options.ts'
 import { dedupKeyOf } from '../../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../../jobs/define/definition.ts'
+import { decodePolicy, HALTING_RETRY, hasDefaultRetry } from '../../../jobs/define/policy.ts'
 import { orderMessage } from '../../../outbox/send-statements.ts'
 import { afterPause } from '../../settle/outcome.ts'
 import type { JobUpdate } from '../../settle/settle-statements.ts'
@@ -35,7 +38,9 @@ export function orderIfUnordered(
       { code: 'unordered-message', kind: row.kind, id },
     )
   }
-  const options = encodeOptions({ ...stored, key })
+  // Its producer may not have known that it is a message. The two defaults have the same backoff.
+  const retry = halts && !isCopy && hasNoOwnRetry(run) ? { failures: HALTING_RETRY.failures } : {}
+  const options = encodeOptions({ ...stored, ...retry, key })
   return {
     ...afterPause(run, { until: { delay_ms: 0 }, carry: undefined }),
     note: 'waits for the earlier messages of its key',
@@ -44,4 +49,15 @@ export function orderIfUnordered(
       return []
     },
   }
+}
+
+/** Whether the job has the default retry of a plain job, and neither its call, its outbox nor its queue sets one. */
+function hasNoOwnRetry({ row, handled, services }: RunInternals): boolean {
+  const declared = {
+    ...services.defaultsOf?.(queueOf(row.queue)),
+    ...definitionOf(handled.kind).settings,
+  }
+  const named = [...Object.keys(declared), ...chosenSettings(row.options)]
+  const isNamed = named.some((name) => name === 'failures' || name === 'backoff')
+  return !isNamed && hasDefaultRetry(decodePolicy(row.options))
 }

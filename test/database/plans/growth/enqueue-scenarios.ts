@@ -25,7 +25,7 @@ const kept = defineJob('kept', {
 const throttled = defineJob('throttled', { input, dedup: { key, throttle: '1m' } })
 const recorded = defineJob('recorded', { input, dedup: { key, scope: 'record' } })
 const debounced = defineJob('debounced', { input, dedup: { key, debounce: '1s' } })
-const message = defineOutbox('message', { message: input, key })
+const message = defineOutbox('message', { message: input, key, onDead: 'continue' })
 
 const CUSTOM_ID = '01JXSNQ2G0ABCDEFGHJKMNPQRS'
 const BATCH = Array.from({ length: 20 }, (_each, index) => index)

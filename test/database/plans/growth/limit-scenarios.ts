@@ -41,6 +41,7 @@ export const LIMIT_SCENARIOS: Scenarios = {
     const outbox = defineOutbox('message', {
       message: typed<string>(),
       key: () => 'key 1',
+      onDead: 'continue',
       queue: 'webhooks',
     })
     await mill.queues.limit('webhooks', { perGroup: { concurrency: 1 } })
