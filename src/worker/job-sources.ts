@@ -10,6 +10,7 @@ import { createDirectStarts } from './claim/direct-start.ts'
 import type { DirectStarts } from './claim/direct-start.ts'
 import { createNextDueReader } from './claim/discovery/named-queues.ts'
 import type { NextDueReaderOptions } from './claim/discovery/named-queues.ts'
+import { createFairShares } from './claim/capacity/fair-shares.ts'
 import type { Prefetch } from './claim/capacity/prefetch.ts'
 import { probeSpaceOf } from './claim/plan/probes.ts'
 import { createReplicas } from './claim/loop/replicas.ts'
@@ -84,6 +85,8 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
     onPolled: options.onPolled,
   })
 
+  const fairShares = createFairShares({ slots, prefetch, concurrency: () => setup.concurrency })
+
   /** Of the claimer for all kinds without a batch handler. */
   let singles = { space: probeSpaceOf(setup, []), positions: createScanPositions() }
 
@@ -101,6 +104,7 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
       hasGroups: kinds.some(({ kind, batch }) => hasGroupOption(kind) || batch?.perGroup === true),
       limits,
       slots: kindSlots,
+      fairShares,
       positions,
       lostClaims,
       admit: options.admit,
@@ -121,16 +125,20 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
   }
 
   let members: readonly KindClaimer[] = []
-  const free = (): number =>
-    options.batchesByKind.size === 0
-      ? slots.free()
-      : Math.max(...members.map((member) => member.slots.free()))
+  function free(): number {
+    if (options.batchesByKind.size === 0) return fairShares.isFull() ? 0 : slots.free()
+    // A forming batch has its slot already.
+    const isFull =
+      fairShares.isFull() && !options.batchesByKind.values().some(({ isForming }) => isForming)
+    return isFull ? 0 : Math.max(...members.map((member) => member.slots.free()))
+  }
   const serves = (queue: StoredQueue): boolean => !setup.isPaused && setup.served.has(queue)
 
   function createClaimers(): Claimer {
     const kinds = [...setup.kinds.values()].filter(({ kind }) => !options.isBlocked(kind.name))
     const single = kinds.filter(({ batch }) => batch === undefined)
     const batched = kinds.filter(({ batch }) => batch !== undefined)
+    fairShares.claimers.clear()
     members = [
       ...(single.length === 0 ? [] : [claimerFor(single)]),
       ...batched.map((handled) =>

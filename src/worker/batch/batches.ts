@@ -67,8 +67,11 @@ export interface BatchesOptions {
 
 interface OpenBatch {
   readonly key: string
+  /** That of its first job. The batch counts for the share of this queue and group. */
+  readonly queue: StoredQueue
   readonly maxSize: number
   readonly runs: Set<ActiveRun>
+  startedAt?: number
   cancelTimer?: () => void
 }
 
@@ -80,6 +83,7 @@ export function createBatches(options: BatchesOptions): Batches {
   const withinFleet = (cap: Share | undefined, units: number): number =>
     sharedSlots?.reservation.roomIn(cap, units) ?? units
   const { size, perGroup } = settings
+  const { loads } = slots
   const withinMs = isStepped ? 0 : settings.withinMs
   const concurrency = settings.concurrency ?? Number.POSITIVE_INFINITY
   const forming = new Map<string, OpenBatch>()
@@ -159,9 +163,10 @@ export function createBatches(options: BatchesOptions): Batches {
   }
 
   function open(key: string, maxSize: number, { row, queue }: ActiveRun): OpenBatch {
-    const batch: OpenBatch = { key, maxSize, runs: new Set() }
+    const batch: OpenBatch = { key, queue, maxSize, runs: new Set() }
     forming.set(key, batch)
     share?.count(1)
+    loads.ofGroup(queue).count(1)
     slots.park(-1)
     if (withinMs === 0) return batch
     const start = (): void => startEarly(batch)
@@ -212,6 +217,11 @@ export function createBatches(options: BatchesOptions): Batches {
     if (!ready.delete(batch) && !running.delete(batch)) forming.delete(batch.key)
     slots.park(1)
     share?.count(-1)
+    if (batch.startedAt !== undefined) {
+      const now = clock.now()
+      loads.ended(batch.queue, now, now - batch.startedAt)
+    }
+    loads.ofGroup(batch.queue).count(-1)
     options.onClosed()
   }
 
@@ -243,6 +253,8 @@ export function createBatches(options: BatchesOptions): Batches {
     if (!ready.delete(batch)) return []
     batch.cancelTimer?.()
     running.add(batch)
+    batch.startedAt = now
+    loads.started(batch.queue, now)
     const runs = [...batch.runs]
     const call = createBatchCall(runs)
     for (const run of runs) {
@@ -269,11 +281,21 @@ export function createBatches(options: BatchesOptions): Batches {
     )
   }
 
-  function sharesOf(names: readonly StoredQueue[]): ReadonlyMap<StoredQueue, number> {
+  function jobsIn(name: StoredQueue, batches: number): number {
+    const takes = ({ queue }: OpenBatch): boolean =>
+      !perGroup || queue === name || queueOf(queue) === name
+    const open = [...forming.values()].filter(takes)
+    return open.reduce((sum, batch) => sum + roomIn(batch), batches * expectedSize)
+  }
+
+  function sharesOf(
+    names: readonly StoredQueue[],
+    max = MAX_CLAIM_SIZE,
+  ): ReadonlyMap<StoredQueue, number> {
     const shares = new Map<StoredQueue, number>()
     // The groups of a limited queue take turns within its small claim. More groups would get half-empty batches.
     const maxJobs = names.some(options.isLimited) ? MAX_LIMITED_CLAIM_SIZE : MAX_CLAIM_SIZE
-    let left = Math.min(freeSlots(), Math.max(1, Math.floor(maxJobs / expectedSize)))
+    let left = Math.min(max, freeSlots(), Math.max(1, Math.floor(maxJobs / expectedSize)))
     for (const name of names) {
       const batch = forming.get(batchKey(name, expectedSize))
       if (batch !== undefined) shares.set(name, roomIn(batch))
@@ -331,6 +353,7 @@ export function createBatches(options: BatchesOptions): Batches {
         return withinFleet(sharedSlots?.ofQueue(queue), jobs)
       },
       noteClaim: () => undefined,
+      jobsIn,
       sharesOf: perGroup ? sharesOf : undefined,
     },
   }

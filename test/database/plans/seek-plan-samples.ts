@@ -18,7 +18,6 @@ const { rows } = planClaim(
   {
     slots: { freeOfKind: () => 9, freeOfQueue: () => 9 },
     positions: createScanPositions(),
-    turn: 0,
     limit: 1,
   },
 )

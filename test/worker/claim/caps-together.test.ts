@@ -40,7 +40,7 @@ async function claims(
     ]),
   }
   async function claim(slots: Room, limit: number): Promise<readonly string[]> {
-    const plan = planClaim(space, { slots, positions: known, turn: 0, limit })
+    const plan = planClaim(space, { slots, positions: known, limit })
     const defaults = initialDefaults(space)
     const [response] = await here.lane('claim').run(claimJobsWithinCaps, {
       ...probeParams(plan.rows),

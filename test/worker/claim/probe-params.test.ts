@@ -31,7 +31,6 @@ function rowsOf(
   return planClaim(space, {
     slots: { freeOfKind: () => 5, freeOfQueue: () => 10 },
     positions,
-    turn: 3,
     limit: 10,
   }).rows
 }

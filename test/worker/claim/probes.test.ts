@@ -35,10 +35,10 @@ const capped: ProbeSpace = {
 
 function plan(
   space: ProbeSpace,
-  change: { room?: Room; turn?: number; limit?: number } = {},
+  change: { room?: Room; queues?: readonly string[]; limit?: number } = {},
 ): ClaimPlan {
-  const { room = AMPLE, turn = 0, limit = 10 } = change
-  return planClaim(space, { slots: room, positions: createScanPositions(), turn, limit })
+  const { room = AMPLE, queues, limit = 10 } = change
+  return planClaim(space, { slots: room, positions: createScanPositions(), limit }, queues)
 }
 
 function waiting(...known: readonly number[]): Priorities {
@@ -82,8 +82,12 @@ test('kinds without a cap share a kind set, each capped kind has one of its own'
   ])
 })
 
-test('a claim probes every priority of every queue, starting with the queue whose turn it is', () => {
-  const probes = plan(plain, { turn: 3 }).rows.map(({ turn, queue, level }) => [turn, queue, level])
+test('a claim probes every priority of every queue, in the order of their turns', () => {
+  const probes = plan(plain, { queues: ['b', 'a'] }).rows.map(({ turn, queue, level }) => [
+    turn,
+    queue,
+    level,
+  ])
   expect(probes).toEqual([
     ...PRIORITIES.map((level) => [0, 'b', level]),
     ...PRIORITIES.map((level) => [1, 'a', level]),
@@ -121,7 +125,7 @@ test('the rows of a claim come in the order of turn, priority, due time and id',
     row({ queue: 'a', priority: 2, due_at: 1, job_id: 'B' }),
     row({ queue: 'a', priority: 2, due_at: 2, job_id: 'A' }),
   ]
-  expect(inOrder(ordered.toReversed(), plan(plain, { turn: 1 }))).toEqual(ordered)
+  expect(inOrder(ordered.toReversed(), plan(plain, { queues: ['b', 'a'] }))).toEqual(ordered)
 })
 
 test('when a claim found fewer jobs than its limit, every probe has scanned to the end', () => {
@@ -233,7 +237,7 @@ test('no scan position ever passes a due job that could have been claimed and wa
         const waiting = inputs.map((each) => row(each))
         const positions = createScanPositions()
         const room: Room = { ...AMPLE, freeOfKind: () => cap }
-        const claimPlan = planClaim(space, { slots: room, positions, turn: 0, limit })
+        const claimPlan = planClaim(space, { slots: room, positions, limit })
         const claimed = inOrder(claimBy(claimPlan, waiting, limit), claimPlan)
         recordScan(claimPlan, claimed, { space, positions, now: NOW, limit })
         for (const left of waiting.filter((each) => !claimed.includes(each))) {

@@ -15,9 +15,9 @@ import { isLastChance } from './last-chance.ts'
 export interface Prefetch {
   /**
    * How many jobs may wait for a slot at the moment. `isFull`: no slot is free. `rate`: of a kind or queue with a
-   * cap; by default of the worker.
+   * cap or a share; by default of the worker.
    */
-  maxWaiting(isFull?: boolean, rate?: RunRate): number
+  maxWaiting(isFull?: boolean, rate?: Pick<RunRate, 'endsWithin'>): number
   /** These jobs were claimed. `truncatedAfter`: see `Claim`. */
   onClaimed(rows: readonly ClaimedRow[], truncatedAfter?: number): void
   /** A claim took this long. */
@@ -91,7 +91,7 @@ export function createPrefetch(
 }
 
 // The averages cover roughly this many recent runs.
-const RUN_WINDOW = 64
+export const RUN_WINDOW = 64
 // The clock counts whole milliseconds, so the duration of a short run is mostly 0.
 const MIN_RUN_MS = 0.02
 
@@ -148,7 +148,7 @@ export class RunRate {
  * The mean of the first values, then a moving average. The numbers are fields and not variables of
  * a closure, because V8 allocates a new object each time such a variable changes.
  */
-class Average {
+export class Average {
   value = 0
   count = 0
   readonly #windowSize: number

@@ -30,6 +30,7 @@ export function createSharedSlots(setup: WorkerSetup, options: ReservationOption
   const { pool } = options
   const own = createSlots({
     ...setup,
+    loads: pool.loads,
     // Nothing is prefetched beyond a cap, so the claims alone keep its total.
     ahead: (isFull, capRate) => (capRate === undefined ? pool.prefetch.maxWaiting(isFull) : 0),
   })

@@ -1,5 +1,6 @@
 import { createCaps, roomOf } from './caps.ts'
 import type { Cap, Caps, CapsOptions } from './caps.ts'
+import type { Loads } from './loads.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
@@ -41,6 +42,8 @@ export interface Slots {
   /** The concurrency plus the jobs that may be prefetched, as of the last call of `free`. */
   readonly capacity: number
   readonly caps: Caps
+  /** `take` and `release` count jobs there, except those of batch handlers. */
+  readonly loads: Loads
   resize(concurrency: number): void
 }
 
@@ -50,18 +53,24 @@ export interface ClaimSlots extends Pick<
   'free' | 'freeOfKind' | 'freeOfQueue' | 'immediate' | 'noteClaim' | 'idle' | 'caps'
 > {
   readonly isForBatches?: boolean
-  /** For batches of one group: how many jobs to claim of each of the groups whose turn it is. Omits those without room. */
+  /** For batches: how many jobs of the queue or group fit into the forming ones, and into this many new ones. */
+  jobsIn?(name: StoredQueue, batches: number): number
+  /**
+   * For batches of one group: how many jobs to claim of each of the groups whose turn it is, for at most `max` new
+   * batches. Omits those without room.
+   */
   readonly sharesOf?:
-    | ((names: readonly StoredQueue[]) => ReadonlyMap<StoredQueue, number>)
+    | ((names: readonly StoredQueue[], max?: number) => ReadonlyMap<StoredQueue, number>)
     | undefined
 }
 
 export interface SlotOptions extends CapsOptions {
   readonly concurrency: number
+  readonly loads: Loads
 }
 
 export function createSlots(options: SlotOptions): Slots {
-  const { ahead } = options
+  const { ahead, kinds, loads } = options
   let { concurrency } = options
   const caps = createCaps(options)
   let taken = 0
@@ -77,11 +86,13 @@ export function createSlots(options: SlotOptions): Slots {
 
   function count(kind: string, queue: StoredQueue, by: number): void {
     taken += by
+    if (kinds.get(kind)?.batch === undefined) loads.ofGroup(queue).count(by)
     if (caps.exist) for (const cap of caps.of({ kind, queue })) cap.taken += by
   }
 
   return {
     caps,
+    loads,
     free() {
       maxWaiting = ahead?.(taken >= concurrency) ?? 0
       return roomOf(concurrency, taken, maxWaiting)

@@ -34,6 +34,8 @@ export interface DueQueues {
    * groups or limits gets a claim of its own: then these are its groups.
    */
   next(budget: ClaimBudget, mayProbe: MayProbe): readonly StoredQueue[]
+  /** Up to `max` groups of the queue that may be probed now; none if it has `limits.turns`. For null, the queues. */
+  open(queue: string | null, max: number, mayProbe: MayProbe): readonly StoredQueue[]
   /** For a queue with `limits.turns`, of which `next` returns only one group: what its claim may take. */
   nextTurn(queue: string, request: TurnRequest, mayProbe: MayProbe): GroupTurn | undefined
   /** For each such queue that may be probed, its `OrderedQueue.unchecked`, unless empty. The caller removes those that it checks. */
@@ -69,7 +71,8 @@ export interface DueQueues {
   readonly nextDue: number | null
 }
 
-export type MayProbe = (queue: StoredQueue, probes: readonly number[]) => boolean
+/** `isGroup`: the name of a queue stands for its jobs without a group. */
+export type MayProbe = (queue: StoredQueue, probes: readonly number[], isGroup?: boolean) => boolean
 
 export type KnownLimits = Pick<LimitedQueues, 'has'> &
   Partial<Pick<LimitedQueues, 'turns' | 'ledgers'>> & {
@@ -246,15 +249,23 @@ export function createDueQueues(
           )
         : budget.queues
     // Many may be full, or have been emptied by other workers. Then the next claim probes more of them.
-    const max = Math.min(useful, budget.queues) + groups.lastMissed
+    const queues = Math.min(useful, budget.queues) + groups.lastMissed
+    return firstGroups(queue, groups, { budget: { ...budget, queues }, mayProbe })
+  }
+
+  function firstGroups(
+    queue: string,
+    groups: Groups,
+    { budget, mayProbe }: { readonly budget: ClaimBudget; readonly mayProbe: MayProbe },
+  ): readonly StoredQueue[] {
     const found = new Set<StoredQueue>()
     let probeCount = 0
     for (const name of groups.inOrder((where) => mayProbe(queue, where))) {
-      if (found.size >= max || probeCount >= budget.probes) break
+      if (found.size >= budget.queues || probeCount >= budget.probes) break
       const where = probesOf(name)
       // It comes back when its wait ends, so that many waiting groups cost nothing.
       if (isWaitingGroup(name)) rotation.remove(name)
-      else if (!found.has(name) && mayProbe(name, where)) {
+      else if (!found.has(name) && mayProbe(name, where, true)) {
         found.add(name)
         probeCount += where.length
       }
@@ -262,7 +273,29 @@ export function createDueQueues(
     return [...found]
   }
 
+  function openGroups(queue: string, max: number, mayProbe: MayProbe): readonly StoredQueue[] {
+    const groups = rotation.queues.get(queue) ?? null
+    if (groups === null || ordered().has(queue) || !mayProbe(queue, all)) return []
+    const budget = { queues: max, probes: Number.POSITIVE_INFINITY }
+    return firstGroups(queue, groups, { budget, mayProbe })
+  }
+
+  function openQueues(max: number, mayProbe: MayProbe): readonly StoredQueue[] {
+    const isOpen = (queue: string, groups: Groups | null): boolean => {
+      const order = ordered().get(queue)?.order
+      if (order !== undefined) return order.first(filterOf(queue, mayProbe)) !== undefined
+      if (groups === null) return mayProbe(queue, probesOf(queue))
+      return openGroups(queue, 1, mayProbe).length > 0
+    }
+    const open = rotation.queues.entries().filter(([queue, groups]) => isOpen(queue, groups))
+    return Array.from(open.take(max), ([queue]) => queue)
+  }
+
   return {
+    open(queue, max, mayProbe) {
+      promoteDue()
+      return queue === null ? openQueues(max, mayProbe) : openGroups(queue, max, mayProbe)
+    },
     add: (queue, due, where = all) =>
       due <= clock.now() ? addDue(queue, where) : addLater(queue, due),
     next(budget, mayProbe) {

@@ -1,12 +1,13 @@
 import { toArrayLiteral } from '../../../core/array-literal.ts'
 import { storedText } from '../../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import type { Runner } from '../../../database/connections/executor.ts'
 import type { QueueSettings } from '../../../queues/queue-settings.ts'
 import type { QueueRow } from '../../../queues/statements.ts'
 import type { PolledFire } from '../../../schedules/fire/fire-loop.ts'
 import { ROOM_FOR_ALL } from '../plan/probes.ts'
-import type { ClaimPlan, Room } from '../plan/probes.ts'
+import type { ClaimPlan, KindSet, Room } from '../plan/probes.ts'
 import { lowerPositions } from '../plan/scan-progress.ts'
 import { peekParams } from '../send/due-rows.ts'
 import type { PeekParams } from '../send/due-rows.ts'
@@ -21,23 +22,62 @@ import {
 import type { NextDueRow, PollRow } from './peek-statements.ts'
 
 interface NamedQueuesOptions extends DiscoveryOptions {
-  readonly slots: Room
+  readonly slots: Room & { readonly idle: number }
   readonly allProbes: (room: Room) => ClaimPlan
   readonly nextDueReader?: NextDueReader
   /** Called when a queue has groups. Returns whether the claimer searches from now on. */
   readonly startSearching: () => boolean
 }
 
-/** Each claim probes all queues, so only the scan positions are remembered between claims. */
+/** Each claim probes all queues, so only the scan positions and the backlogs are remembered between claims. */
 export function createNamedQueues(options: NamedQueuesOptions): QueueDiscovery {
   const { clock, space, positions, allProbes, startSearching } = options
+  /** The queues that may have due jobs, each with the kind sets of those. The others are probed first, to find out. */
+  const backlogs = new Map(space.queues.map((queue) => [queue, space.kindSets]))
+
+  const rank = (queue: StoredQueue): number => Number(backlogs.has(queue))
+
   return {
     isSearching: false,
     isReady: true,
     needsSearch: false,
     queueCount: 1,
-    markQueueDue: positions.markQueueDue,
-    next: (_limit, _room, { only }) => space.queues.filter((queue) => only?.has(queue) !== false),
+    markQueueDue(queue, due) {
+      positions.markQueueDue(queue, due)
+      // A worker with idle slots may fill them all before a claim has reached this queue.
+      if (options.slots.idle > 0 && due <= clock.now() && space.queues.includes(queue))
+        backlogs.set(queue, space.kindSets)
+    },
+    next(_limit, _room, { only, turn }) {
+      for (const queue of backlogs.keys()) if (only?.has(queue) === false) backlogs.delete(queue)
+      const queues = space.queues.filter((queue) => only?.has(queue) !== false)
+      const first = turn % queues.length
+      return [...queues.slice(first), ...queues.slice(0, first)].toSorted(
+        (a, b) => rank(a) - rank(b),
+      )
+    },
+    open(queue, _max, room) {
+      if (queue !== null) return []
+      const isOpen = ({ capped, kinds }: KindSet): boolean =>
+        !capped || room.freeOfKind(kinds[0] ?? '') > 0
+      return [...backlogs].flatMap(([name, kindSets]) =>
+        kindSets.some(isOpen) && room.freeOfQueue(name) > 0 ? [name] : [],
+      )
+    },
+    scanned({ rows, rotated }, claimed, left) {
+      for (const queue of new Set(rows.map((row) => row.queue))) {
+        // A full claim tells nothing about the queues that it has not reached.
+        if (!backlogs.has(queue) && !claimed.some((job) => job.queue === queue)) continue
+        // A queue that rotates was not probed for all its priorities.
+        const unfinished = space.kindSets.filter(
+          (_, index) =>
+            queue === rotated?.queue ||
+            left.some((row) => row.queue === queue && row.kindSet === index),
+        )
+        if (unfinished.length > 0) backlogs.set(queue, unfinished)
+        else backlogs.delete(queue)
+      }
+    },
     busy: () => space.queues,
     hasNext: () => false,
     async nextDue() {

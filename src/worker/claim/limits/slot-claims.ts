@@ -154,7 +154,7 @@ export function withSlotClaims(claimer: ProbingClaimer, options: SlotClaimsOptio
     const shares = slots.sharesOf?.(names)
     const freeOfQueue = (name: StoredQueue): number => (shares ? (shares.get(name) ?? 0) : limit)
     const room = { freeOfKind: slots.freeOfKind, freeOfQueue }
-    const plan = planClaim(space, { slots: room, positions: fromStart, turn: 0, limit }, names)
+    const plan = planClaim(space, { slots: room, positions: fromStart, limit }, names)
     const bounds = { max: limit, idle: limit, dueBefore: dueBefore(), now: clock.now() }
     const waits = limits.waits.of(slot)
     waits.beginClaim()

@@ -30,7 +30,10 @@ export interface ProbeSpace {
 }
 
 /** How many more runs a kind, or a queue, may have. */
-export type Room = Pick<Slots, 'freeOfKind' | 'freeOfQueue'>
+export interface Room extends Pick<Slots, 'freeOfKind' | 'freeOfQueue'> {
+  /** A further limit for one group. Here the name of a queue stands for its jobs without a group. */
+  freeOfGroup?(name: StoredQueue): number
+}
 
 export interface ClaimPlan {
   readonly rows: readonly ProbeRow[]
@@ -83,15 +86,13 @@ export function probeSpaceOf(
 
 /**
  * Plans a claim of at most `limit` jobs: one probe for each priority of each queue and each kind set,
- * without those that have no free slots. Computes only; nothing is sent.
+ * in the order of `queues`, without those that have no free slots. Computes only; nothing is sent.
  */
 export function planClaim(
   space: ProbeSpace,
   state: {
     readonly slots: Room
     readonly positions: ScanPositions
-    /** Which queue comes first. */
-    readonly turn: number
     readonly limit: number
     /** At most this many jobs of one queue, so that jobs of other queues need not wait behind them. */
     readonly share?: number
@@ -113,7 +114,7 @@ export function planClaim(
   const probes = PRIORITIES.flatMap((priority) => open.map((kindSet) => ({ priority, kindSet })))
   const rows: ProbeRow[] = []
   // Plain loops, because a claim may have hundreds of groups.
-  for (const [turn, queue] of rotate(queues, state.turn).entries()) {
+  for (const [turn, queue] of queues.entries()) {
     const queueLimit = Math.min(share, slots.freeOfQueue(queue))
     if (queueLimit === 0) continue
     for (const { priority, kindSet } of probes) {
@@ -159,9 +160,4 @@ export function hasSeveralPriorities({ rows }: ClaimPlan): boolean {
   return rows.some(
     ({ turn, level }, index) => turn === rows[index + 1]?.turn && level !== rows[index + 1]?.level,
   )
-}
-
-function rotate(queues: readonly StoredQueue[], turn: number): readonly StoredQueue[] {
-  const first = queues.length === 0 ? 0 : turn % queues.length
-  return [...queues.slice(first), ...queues.slice(0, first)]
 }
