@@ -25,7 +25,7 @@ export interface Division {
 }
 
 export interface FairSharesOptions {
-  readonly slots: Pick<Slots, 'loads' | 'caps' | 'idle' | 'busy'>
+  readonly slots: Pick<Slots, 'loads' | 'caps' | 'idle' | 'busy' | 'capacity'>
   readonly prefetch: Pick<Prefetch, 'maxWaiting'>
   readonly concurrency: () => number
 }
@@ -42,6 +42,8 @@ type ShareOf = (load: Load) => number
 
 // Quicker jobs free their slots by themselves, and need large claims.
 const MAX_QUICK_MS = 50
+// Up to this multiple of the worker's mean, a duration counts as similar.
+const MAX_PEER_RATIO = 2
 const UNLIMITED = Number.POSITIVE_INFINITY
 
 export function createFairShares(options: FairSharesOptions): FairShares {
@@ -67,8 +69,14 @@ export function createFairShares(options: FairSharesOptions): FairShares {
     function roomOf(load: Load, shareOf: ShareOf): number {
       if (isQuick(load)) return UNLIMITED
       const share = shareOf(load)
-      const endsWithin = (ms: number): number => Math.floor((share * ms) / load.runMs(now))
-      const ahead = prefetch.maxWaiting(false, { endsWithin })
+      const runMs = load.runMs(now)
+      // Many equal queues or groups would otherwise prefetch nothing, and need a claim for each job.
+      const round = runMs <= MAX_PEER_RATIO * loads.total.runMs(now) ? Math.ceil : Math.floor
+      const endsWithin = (ms: number): number => round((share * ms) / runMs)
+      const ahead = Math.min(
+        slots.capacity - concurrency(),
+        prefetch.maxWaiting(false, { endsWithin }),
+      )
       // It has the worker to itself, and the worker's own rate is more exact.
       if (ahead > 0 && share >= concurrency()) return UNLIMITED
       return Math.max(0, share + ahead - load.taken)
