@@ -42,7 +42,7 @@ groups:
         for: 15m
         labels: { severity: page }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The queue {{ $labels.queue }} or one of its groups or kinds is always rate limited, and completes nothing'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The queue {{ $labels.queue }} or one of its groups is always rate limited, and completes nothing'
       - alert: MillraceBacklogGrows
         expr: millrace_findings{rule="backlog-grows"}
         for: 15m

@@ -19,7 +19,7 @@ const limitFor = (delay: Duration) => (input: string) => {
 const limited = (delay: Duration) => defineHandlers().handle(sync, limitFor(delay))
 
 describe('a job that is rate-limited for hours', () => {
-  test('is an error in the default queue, until the service recovers', async () => {
+  test('is a warning in the default queue, until the service recovers', async () => {
     await using t = await openScene()
     const { id } = await t.mill.enqueue(sync, 'limited')
     await t.mill.enqueue(sync, 'limited')
@@ -28,7 +28,9 @@ describe('a job that is rate-limited for hours', () => {
 
     await t.mill.drain(limited('25m'), { for: '15m' })
     const findings = await t.mill.health.attention()
-    expect(findings).toMatchObject([{ rule: 'always-rate-limited', kind: 'sync', job: id }])
+    expect(findings).toMatchObject([
+      { rule: 'blocked-too-long', level: 'warning', kind: 'sync', job: id },
+    ])
     expect(findingsText(findings)).toContain(
       `job ${id} of sync has been rate-limited for 2 h 10 min, in 6 runs. It is due again in 20 min. At least 1 more job waits like it. No job of this kind has completed in the last 2 h.`,
     )
@@ -119,7 +121,7 @@ describe('a job that is rate-limited for hours', () => {
     await t.mill.drain(limited('50m'), { for: '149m' })
     t.mill.advance('1m')
     await t.mill.claim({ kinds: [sync], lease: '1h' })
-    await untilRules(t, 'always-rate-limited')
+    await untilRules(t, 'blocked-too-long')
     t.mill.advance('5m')
     await untilRules(t)
   })
@@ -135,7 +137,7 @@ describe('a job that is rate-limited for hours', () => {
     await t.mill.drain(handlers, { for: '23h' })
     await untilRules(t)
     await t.mill.drain(handlers, { for: '90m' })
-    await untilRules(t, 'always-rate-limited')
+    await untilRules(t, 'blocked-too-long')
   })
 })
 
@@ -213,7 +215,7 @@ describe('no finding is caused by', () => {
     await reportWorker(t.sql, sync)
     await t.mill.enqueueMany(sync, times(5, 'limited'))
     await t.mill.drain(limited('50m'), { for: '149m' })
-    await untilRules(t, 'always-rate-limited')
+    await untilRules(t, 'blocked-too-long')
     await t.mill.queues.limit('default', { rate: { limit: 1, per: '1h' } })
     await t.mill.drain(works, { for: '6m' })
     await untilRules(t)

@@ -5,7 +5,6 @@ import type { Finding } from '../finding.ts'
 import type { TargetOf } from '../targets.ts'
 import type { Facts } from './facts.ts'
 import { MAX_IDLE_MS } from './hold-statements.ts'
-import { MIN_REPEATED_RUNS } from './rate-limit-statements.ts'
 import type { RateLimitedJobRow } from './rate-limit-statements.ts'
 
 /** One finding for each kind in a queue whose jobs `RateLimited` has delayed for hours, unless a hold is reported instead. */
@@ -24,11 +23,10 @@ export function rateLimitedTooLong(facts: Facts, targetOf: TargetOf): readonly F
   )
 }
 
-/** Only a kind that completes nothing is an error. One tenant, or a service that is merely slow, must not page. */
+/** It is never an error, because one tenant of a quiet kind looks like a kind that has stopped, and must not page. */
 function findingOf({ now, command }: Facts, row: RateLimitedJobRow, others: number): Finding {
   const { job_id: job, kind, since, until, error } = row
   const { queue, group } = queueFields(row.queue)
-  const isStopped = error === null && row.is_idle && row.runs >= MIN_REPEATED_RUNS
   const ofGroup = group === undefined ? '' : ` in group ${JSON.stringify(group)}`
   const cause = error === null ? 'been rate-limited' : 'been delayed by an outage'
   const runs = formatCount({ value: row.runs, exact: !row.has_more }, 'run')
@@ -37,16 +35,15 @@ function findingOf({ now, command }: Facts, row: RateLimitedJobRow, others: numb
     until > now && `It is due again in ${formatAge(until - now)}.`,
     row.has_key && 'Later messages of its key wait for it.',
     others > 0 && `At least ${formatCount(others, 'more job waits', 'more jobs wait')} like it.`,
-    isStopped && `No job of this kind has completed in the last ${formatAge(MAX_IDLE_MS)}.`,
+    row.is_idle && `No job of this kind has completed in the last ${formatAge(MAX_IDLE_MS)}.`,
   ]
   const check =
     error === null
       ? 'Check the quota and the credentials at the service that it calls.'
       : 'Jobs continue automatically when the provider is back. If it is up, check which errors the handler treats as an outage.'
-  const rule = isStopped ? 'always-rate-limited' : 'blocked-too-long'
   return {
-    ...ofRule(error === null ? rule : 'provider-down'),
-    level: isStopped ? 'error' : 'warning',
+    ...ofRule(error === null ? 'blocked-too-long' : 'provider-down'),
+    level: 'warning',
     subject: queue,
     ...(group !== undefined && { group }),
     kind,

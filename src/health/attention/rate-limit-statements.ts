@@ -28,7 +28,7 @@ export interface RateLimitedJobRow {
   readonly is_idle: boolean
 }
 
-export const MIN_REPEATED_RUNS = 3
+const MIN_REPEATED_RUNS = 3
 // So many in a row are no coincidence, even if each wait was short.
 const MANY_RUNS = 10
 const MAX_SAMPLE = 2_500
