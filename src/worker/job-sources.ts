@@ -11,6 +11,7 @@ import type { DirectStarts } from './claim/direct-start.ts'
 import { createNextDueReader } from './claim/discovery/named-queues.ts'
 import type { NextDueReaderOptions } from './claim/discovery/named-queues.ts'
 import { createFairShares } from './claim/capacity/fair-shares.ts'
+import type { FairSharesOptions } from './claim/capacity/fair-shares.ts'
 import type { Prefetch } from './claim/capacity/prefetch.ts'
 import { probeSpaceOf } from './claim/plan/probes.ts'
 import { createReplicas } from './claim/loop/replicas.ts'
@@ -54,6 +55,7 @@ export interface JobSourcesOptions extends Pick<
 > {
   readonly prefetch: Prefetch
   readonly slots: Slots
+  readonly share: FairSharesOptions['share']
   readonly batchesByKind: ReadonlyMap<string, Batches>
   readonly limits: LimitedQueues
   /** Whether no job of a queue or group may start. */
@@ -85,7 +87,7 @@ export function createJobSources(env: WorkerEnv, options: JobSourcesOptions): Jo
     onPolled: options.onPolled,
   })
 
-  const fairShares = createFairShares({ slots, prefetch, concurrency: () => setup.concurrency })
+  const fairShares = createFairShares({ ...options, clock, concurrency: () => setup.concurrency })
 
   /** Of the claimer for all kinds without a batch handler. */
   let singles = { space: probeSpaceOf(setup, []), positions: createScanPositions() }

@@ -4,7 +4,7 @@ import type { Claimer } from '../../src/worker/claim/claimer-types.ts'
 import type { ClaimerOptions } from '../../src/worker/claim/claimer.ts'
 import { createScanPositions } from '../../src/worker/claim/plan/scan-positions.ts'
 import { kindSetsOf } from '../../src/worker/claim/plan/probes.ts'
-import { testSlots } from './slots.ts'
+import { createSlots } from '../../src/worker/claim/capacity/slots.ts'
 import { createLostClaims } from '../../src/worker/claim/send/lost-claims.ts'
 
 /** The claimer of a polling worker `ada` with five slots, without the worker, for jobs of one kind. */
@@ -25,7 +25,7 @@ export function claimerOn(
       kindSets: kindSetsOf([{ name: kind, concurrency: null }]),
       queueCaps: new Map(),
     },
-    slots: testSlots({ concurrency: 5, kinds: new Map(), queueCaps: new Map() }),
+    slots: createSlots({ concurrency: 5, kinds: new Map(), queueCaps: new Map() }),
     positions: createScanPositions(),
     lostClaims: createLostClaims({
       worker: 'ada',

@@ -219,7 +219,7 @@ export function createBatches(options: BatchesOptions): Batches {
     share?.count(-1)
     if (batch.startedAt !== undefined) {
       const now = clock.now()
-      loads.ended(batch.queue, now, now - batch.startedAt)
+      loads.ofGroup(batch.queue).ended(now, now - batch.startedAt)
     }
     loads.ofGroup(batch.queue).count(-1)
     options.onClosed()
@@ -254,7 +254,7 @@ export function createBatches(options: BatchesOptions): Batches {
     batch.cancelTimer?.()
     running.add(batch)
     batch.startedAt = now
-    loads.started(batch.queue, now)
+    loads.ofGroup(batch.queue).started(now)
     const runs = [...batch.runs]
     const call = createBatchCall(runs)
     for (const run of runs) {

@@ -3,7 +3,7 @@ import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Claim, Claimer } from '../../../src/worker/claim/claimer-types.ts'
 import { createClaimLoop } from '../../../src/worker/claim/loop/claim-loop.ts'
 import type { ClaimLoopOptions } from '../../../src/worker/claim/loop/claim-loop.ts'
-import { testSlots } from '../../support/slots.ts'
+import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
 import type { Slots } from '../../../src/worker/claim/capacity/slots.ts'
 import { createRescans } from '../../../src/worker/claim/discovery/rescans.ts'
 import { createWakeup } from '../../../src/worker/claim/loop/wakeup.ts'
@@ -12,7 +12,7 @@ import { NOON } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 test('the next claim is sent before the runs of the last are created, and counts their slots and sizes', async () => {
-  const free = testSlots({ concurrency: 3, kinds: new Map(), queueCaps: new Map() })
+  const free = createSlots({ concurrency: 3, kinds: new Map(), queueCaps: new Map() })
   const log: string[] = []
   const responses: readonly Claim[] = [
     { jobs: [CLAIMED, CLAIMED], hasMore: true },
@@ -39,7 +39,7 @@ test('the next claim is sent before the runs of the last are created, and counts
 
 test('a freed slot wakes a worker that found all its slots taken when it was about to claim', async () => {
   let maxWaiting = 10
-  const free = testSlots({ ...ONE_SLOT, ahead: () => maxWaiting })
+  const free = createSlots({ ...ONE_SLOT, ahead: () => maxWaiting })
   free.take('visit', 'default')
   let claims = 0
   const options = createOptions(() => {
@@ -60,7 +60,7 @@ test('a freed slot wakes a worker that found all its slots taken when it was abo
 })
 
 test('when notifications may have been missed, the worker searches for their jobs at once', () => {
-  const options = createOptions(() => Promise.resolve(NOTHING), testSlots(ONE_SLOT))
+  const options = createOptions(() => Promise.resolve(NOTHING), createSlots(ONE_SLOT))
   let rescans = 0
   const claimer = { ...options.claimer, requestRescan: () => void (rescans += 1) }
   const loop = createClaimLoop({ ...options, claimer })
@@ -72,7 +72,7 @@ test('when notifications may have been missed, the worker searches for their job
 
 test('a worker that wakes only to start a rescan does not read the next due time again', async () => {
   const clock = createManualClock(NOON)
-  const options = createOptions(() => Promise.resolve(NOTHING), testSlots(ONE_SLOT), clock)
+  const options = createOptions(() => Promise.resolve(NOTHING), createSlots(ONE_SLOT), clock)
   const reads: number[] = []
   let rescans = 0
   const untilRescan = (): number => (rescans === 0 ? NOON + 30 - clock.now() : 5_000)
@@ -101,7 +101,7 @@ test.each(['finds nothing', 'finds a job', 'fails'])(
     const clock = createManualClock(NOON)
     const log: string[] = []
     const claim = () => Promise.resolve(NOTHING).finally(() => log.push('claim'))
-    const options = createOptions(claim, testSlots(ONE_SLOT), clock)
+    const options = createOptions(claim, createSlots(ONE_SLOT), clock)
     const rescans = createRescans(clock, () => true)
     const waiting: (() => void)[] = []
     async function scan() {

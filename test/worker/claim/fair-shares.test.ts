@@ -231,6 +231,51 @@ test('the groups of a queue share its cap', async () => {
   expect(await slotsOf(4, charges, mails)).toEqual([2, 2])
 })
 
+test.for([
+  { what: 'concurrency limit', limits: { concurrency: 4 } },
+  { what: 'cap of their kind', options: { concurrency: 4 } },
+])('the groups of a queue share the $what', async ({ limits, options = {} }) => {
+  await using bench = await manualSetup()
+  using charges = holdCalls()
+  using mails = holdCalls()
+  if (limits !== undefined) await bench.mill.queues.limit('provider', limits)
+  for (const group of ['hanging', 'healthy']) await add(bench.mill, charge, 40, { group })
+  await bench.mill
+    .worker({ ...SEARCHES_FIRST, ahead: 0 })
+    .handle(
+      charge,
+      (_input, { group }) => (group === 'hanging' ? charges : mails).handler(),
+      options,
+    )
+    .start()
+  await slotsOf(4, charges, mails)
+  // The first claim does not know yet how many slots the queue gets.
+  bench.clock.advance(1_000)
+  for (let ended = 0; ended < 2; ended += 1) {
+    const over = charges.running > 2 ? charges : mails
+    over.end(1)
+    await slotsOf(4, charges, mails)
+  }
+  for (let ended = 0; ended < 6; ended += 1) {
+    mails.end(1)
+    expect(await slotsOf(4, charges, mails)).toEqual([2, 2])
+  }
+})
+
+test('a queue at its concurrency limit keeps its slot for its next job', async () => {
+  await using bench = await manualSetup()
+  using charges = holdCalls()
+  using mails = holdCalls()
+  await bench.mill.queues.limit('mail', { concurrency: 1 })
+  for (const kind of [charge, mail]) await add(bench.mill, kind, 20)
+  await bench.mill.worker().handle(charge, charges.handler).handle(mail, mails.handler).start()
+  for (let ended = 0; ended < 5; ended += 1) {
+    expect(await slotsOf(10, charges, mails)).toEqual([9, 1])
+    bench.clock.advance(200)
+    mails.end(1)
+  }
+})
+
 test('with priorityFirst, the urgent jobs of one group take all slots', async () => {
   await using bench = await manualSetup()
   using charges = holdCalls()
@@ -278,23 +323,46 @@ test('a stream of groups with one job each keeps no slot idle', async () => {
   expect(charges.running).toBeGreaterThanOrEqual(32)
 })
 
-test('in a fleet, a queue has one share for all members', async () => {
+test('in a fleet, each member divides its part of the slots', async () => {
   const clock = stoppedClock()
   const fleet = await setupFleet({}, clock)
-  const [charges, mails] = [holdCalls(), holdCalls()]
-  for (const member of ['acme', 'globex'])
-    for (const kind of [charge, mail]) await fill(fleet, member, 20, kind)
-  await fleet.worker().handle(charge, charges.handler).handle(mail, mails.handler).start()
-  await slotsOf(10, charges, mails)
+  const [charges, mails, others] = [holdCalls(), holdCalls(), holdCalls()]
+  for (const kind of [charge, mail]) await fill(fleet, 'acme', 30, kind)
+  await fill(fleet, 'globex', 30, charge)
+  await fleet
+    .worker({ concurrency: 8 })
+    .handle(charge, (_input, { member }) => (member === 'acme' ? charges : others).handler())
+    .handle(mail, mails.handler)
+    .start()
+  await slotsOf(8, charges, mails, others)
   clock.advance(1_000)
-  // Members that claim at the same time do not see each other's jobs, so the shares are exact only after a round.
-  for (let ended = 0; ended < 10; ended += 1) {
-    ;(charges.running > mails.running ? charges : mails).end(1)
-    await slotsOf(10, charges, mails)
+  // The first member that opens takes all slots.
+  await until(async () => {
+    const larger = charges.running > mails.running ? charges : mails
+    const over = others.running > 4 ? others : larger
+    over.end(1)
+    return (await slotsOf(8, charges, mails, others)).join() === '2,2,4'
+  })
+  for (const calls of [mails, mails, charges, charges, mails]) {
+    calls.end(1)
+    expect(await slotsOf(8, charges, mails, others)).toEqual([2, 2, 4])
   }
-  for (let ended = 0; ended < 6; ended += 1) {
-    expect([charges.running, mails.running]).toEqual([5, 5])
-    mails.end(1)
-    await slotsOf(10, charges, mails)
-  }
+})
+
+test("in a fleet, a hanging member leaves slots to another one's quick jobs", async () => {
+  const fleet = await setupFleet({}, stoppedClock())
+  const [charges, first] = [holdCalls(), holdCalls()]
+  const hanging: number[] = []
+  await add(await fleet.get('acme'), mail, 3_000)
+  await fleet
+    .worker()
+    .handle(charge, charges.handler)
+    .handle(mail, () => (hanging.push(charges.running) > 10 ? undefined : first.handler()))
+    .start()
+  await slotsOf(10, first)
+  await add(await fleet.get('globex'), charge, 50)
+  first.end(10)
+  await until(() => hanging.length === 3_000)
+  expect(Math.max(...hanging.slice(0, 1_500))).toBeLessThanOrEqual(5)
+  expect(await slotsOf(10, charges)).toEqual([10])
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { isLastChance } from '../../../src/worker/claim/capacity/last-chance.ts'
-import { testSlots } from '../../support/slots.ts'
+import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
 import { claimerOn } from '../../support/claimer.ts'
 import { executorOn } from '../../support/executor.ts'
 import { assertRunsRecordedOnce, manualSetup, countRows } from '../../support/mill.ts'
@@ -44,7 +44,7 @@ test.each([
       run,
       failures,
     ])
-    const slots = testSlots({
+    const slots = createSlots({
       concurrency: 1,
       kinds: new Map(),
       queueCaps: new Map(),

@@ -3,7 +3,7 @@ import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Runner } from '../../../src/database/connections/executor.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createReplicas } from '../../../src/worker/claim/loop/replicas.ts'
-import { testSlots } from '../../support/slots.ts'
+import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
 import { createWakeup } from '../../../src/worker/claim/loop/wakeup.ts'
 import { executorOn } from '../../support/executor.ts'
 import { gate } from '../../support/gate.ts'
@@ -278,7 +278,7 @@ test('further notifications postpone a check, but not beyond its max delay', () 
   const clock = createManualClock(NOON)
   const wakeup = createWakeup({
     clock,
-    slots: testSlots({ concurrency: 1, kinds: new Map(), queueCaps: new Map() }),
+    slots: createSlots({ concurrency: 1, kinds: new Map(), queueCaps: new Map() }),
   })
   const checkedAfter = (maxMs: number): number => {
     const start = clock.now()

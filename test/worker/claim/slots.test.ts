@@ -2,14 +2,14 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { handledKind } from '../../../src/worker/handlers.ts'
-import { testSlots } from '../../support/slots.ts'
+import { createSlots } from '../../../src/worker/claim/capacity/slots.ts'
 import type { Slots } from '../../../src/worker/claim/capacity/slots.ts'
 
 const heavy = defineJob('heavy')
 const light = defineJob('light')
 
 function createTestSlots(concurrency: number, heavyCap: number, mailCap: number): Slots {
-  return testSlots({
+  return createSlots({
     concurrency,
     kinds: new Map([
       ['heavy', handledKind(heavy, () => undefined, { concurrency: heavyCap })],

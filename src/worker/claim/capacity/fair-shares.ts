@@ -1,8 +1,10 @@
 import { queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import type { Contenders } from '../discovery/contenders.ts'
 import type { Load } from './loads.ts'
 import type { Prefetch } from './prefetch.ts'
+import type { Share } from './quota.ts'
 import type { Slots } from './slots.ts'
 
 /**
@@ -25,6 +27,9 @@ export interface Division {
 }
 
 export interface FairSharesOptions {
+  readonly clock: Pick<Clock, 'now'>
+  /** Only for a member of a fleet, which divides its part of the slots. */
+  readonly share: Pick<Share, 'size'> | undefined
   readonly slots: Pick<Slots, 'loads' | 'caps' | 'idle' | 'busy' | 'capacity'>
   readonly prefetch: Pick<Prefetch, 'maxWaiting'>
   readonly concurrency: () => number
@@ -36,12 +41,12 @@ interface Pool {
   readonly slots: number
   readonly idle: number
   readonly contenders: ReadonlySet<Load>
+  /** These are all the slots of a member. Its quota keeps a lone contender from taking those of other members. */
+  readonly isMember: boolean
 }
 
 type ShareOf = (load: Load) => number
 
-// Quicker jobs free their slots by themselves, and need large claims.
-const MAX_QUICK_MS = 50
 // Up to this multiple of the worker's mean, a duration counts as similar.
 const MAX_PEER_RATIO = 2
 const UNLIMITED = Number.POSITIVE_INFINITY
@@ -51,6 +56,8 @@ export function createFairShares(options: FairSharesOptions): FairShares {
   const { loads } = slots
   const claimers = new Set<Contenders>()
 
+  const idleSlots = (): number => Math.max(0, slots.idle - loads.unrecorded)
+
   /** With more contenders than slots, each has a share of one, so the rest need not be read. */
   function contendersIn(queue: string | null): ReadonlySet<StoredQueue> {
     return new Set([...claimers].flatMap((each) => each.in(queue, concurrency() + 1)))
@@ -58,17 +65,18 @@ export function createFairShares(options: FairSharesOptions): FairShares {
 
   function divide(): Division & { hasRoom(): boolean } {
     loads.evictIfFull()
-    const now = loads.now()
-    const { idle } = slots
+    const now = options.clock.now()
+    const idle = idleSlots()
+    const total = options.share?.size ?? concurrency()
+    const isMember = options.share !== undefined
     const groupsByQueue = new Map<string, ReturnType<typeof divideGroups>>()
     let queues: ReturnType<typeof divideQueues> | undefined
 
-    const isQuick = (load: Load): boolean => load.runMs(now) <= MAX_QUICK_MS
-
     /** Beyond its share, it may prefetch the jobs that will soon start within it. */
     function roomOf(load: Load, shareOf: ShareOf): number {
-      if (isQuick(load)) return UNLIMITED
+      if (load.isQuick(now)) return UNLIMITED
       const share = shareOf(load)
+      if (share === UNLIMITED) return UNLIMITED
       const runMs = load.runMs(now)
       // Many equal queues or groups would otherwise prefetch nothing, and need a claim for each job.
       const round = runMs <= MAX_PEER_RATIO * loads.total.runMs(now) ? Math.ceil : Math.floor
@@ -85,7 +93,7 @@ export function createFairShares(options: FairSharesOptions): FairShares {
     function divideQueues(): { readonly shareOf: ShareOf; readonly hasRoom: boolean } {
       const names = [...contendersIn(null)].map(queueOf)
       const contenders = new Set(names.map(loads.ofQueue))
-      const pool = { parent: loads.total, slots: concurrency(), idle, contenders }
+      const pool = { parent: loads.total, slots: total, idle, contenders, isMember }
       const equal = equalShares(pool)
       const hasRoom = names.some(
         (name) => roomOf(loads.ofQueue(name), equal) > 0 && divideGroups(name, equal).hasRoom,
@@ -105,7 +113,13 @@ export function createFairShares(options: FairSharesOptions): FairShares {
       const parent = loads.ofQueue(queue)
       const share = Math.min(shareOfQueue(parent), slots.caps.ofQueue(queue)?.max ?? UNLIMITED)
       const contenders = new Set([...names].map(loads.ofGroup))
-      const pool = { parent, slots: share, idle: Math.min(idle, share - parent.taken), contenders }
+      const pool = {
+        parent,
+        slots: Math.min(share, total, parent.ceiling),
+        isMember: isMember && share === UNLIMITED,
+        idle: Math.min(idle, share - parent.taken),
+        contenders,
+      }
       const equal = equalShares(pool)
       if (contenders.values().some((load) => roomOf(load, equal) > 0))
         return { shareOf: equal, hasRoom: true }
@@ -119,7 +133,7 @@ export function createFairShares(options: FairSharesOptions): FairShares {
       ofQueue: (name) => roomOf(loads.ofQueue(queueOf(name)), shareOfQueue),
       ofGroup(name) {
         const load = loads.ofGroup(name)
-        if (isQuick(load)) return UNLIMITED
+        if (load.isQuick(now)) return UNLIMITED
         const { shareOf } = groupsByQueue.getOrInsertComputed(queueOf(name), (queue) =>
           divideGroups(queue, shareOfQueue),
         )
@@ -132,8 +146,9 @@ export function createFairShares(options: FairSharesOptions): FairShares {
     claimers,
     divide,
     isFull() {
-      const isFull = slots.idle === 0 && !divide().hasRoom()
-      if (slots.busy >= concurrency()) for (const each of claimers) each.endRound()
+      const isBusy = idleSlots() === 0
+      const isFull = isBusy && !divide().hasRoom()
+      if (isBusy || slots.busy >= concurrency()) for (const each of claimers) each.endRound()
       return isFull
     },
   }
@@ -143,7 +158,7 @@ export function createFairShares(options: FairSharesOptions): FairShares {
  * The contenders share the slots that others leave, but each gets at least as many as if those were contenders too.
  * Shares are rounded down, because five hanging queues beside a sixth would otherwise take all ten slots.
  */
-function equalShares({ parent, slots, contenders }: Pool): ShareOf {
+function equalShares({ parent, slots, contenders, isMember }: Pool): ShareOf {
   let taken = 0
   let holders = 0
   for (const load of contenders) {
@@ -154,6 +169,7 @@ function equalShares({ parent, slots, contenders }: Pool): ShareOf {
     const own = contenders.has(load) ? 0 : load.taken
     const count = contenders.size + (contenders.has(load) ? 0 : 1)
     const others = parent.holders - holders - Math.min(1, own)
+    if (isMember && count + others === 1) return UNLIMITED
     const left = slots - (parent.taken - taken - own)
     // A claim that gets fewer jobs than it allows shows that a group is empty, and most new groups have one job.
     const min = load.ends === 0 && count > slots ? 2 : 1

@@ -1,28 +1,26 @@
 import { queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
-import type { Clock } from '../../../core/time/clock.ts'
 import { Average, RUN_WINDOW } from './prefetch.ts'
 
-/** What the queues and groups of a worker hold, and how long their runs take. The members of a fleet have the same. */
+/** What the queues and groups of a worker hold, and how long their runs take. Each member of a fleet has its own. */
 export interface Loads {
   readonly total: Load
   /** Of a queue with all its groups. */
   ofQueue(queue: string): Load
   /** Of one group. The jobs of a queue that have no group count as one. */
   ofGroup(name: StoredQueue): Load
+  /** How many runs have ended, but still count here because they count for a limit until they are recorded. */
+  unrecorded: number
   /** Forgets those without jobs, if there are too many. */
   evictIfFull(): void
-  /** The time for `Load.runMs`. */
-  now(): number
-  /** `now` saves reading the worker's clock again. */
-  started(name: StoredQueue, now: number): void
-  ended(name: StoredQueue, now: number, ranMs: number): void
 }
 
 // A worker may serve an unbounded number of groups. Beyond this number those without jobs are evicted.
 const MAX_GROUPS = 5_000
+// Quicker jobs free their slots by themselves, and need large claims.
+const MAX_QUICK_MS = 50
 
-export function createLoads(clock: Pick<Clock, 'now'>): Loads {
+export function createLoads(): Loads {
   const total = new Load()
   const queues = new Map<string, Load>()
   const groups = new Map<StoredQueue, Load>()
@@ -51,10 +49,8 @@ export function createLoads(clock: Pick<Clock, 'now'>): Loads {
     total,
     ofQueue,
     ofGroup,
+    unrecorded: 0,
     evictIfFull,
-    now: () => clock.now(),
-    started: (name, now) => ofGroup(name).started(now),
-    ended: (name, now, ranMs) => ofGroup(name).ended(now, ranMs),
   }
 }
 
@@ -63,6 +59,8 @@ export class Load {
   taken = 0
   /** How many of its parts have jobs: the queues of a worker, or the groups of a queue. */
   holders = 0
+  /** For a queue: what it held when a cap or a limit last stopped it. */
+  ceiling: number = Number.POSITIVE_INFINITY
   readonly #parent: Load | undefined
   readonly #duration = new Average(RUN_WINDOW)
   #running = 0
@@ -99,7 +97,11 @@ export class Load {
     this.#parent?.ended(now, ranMs)
   }
 
-  /** The mean duration of its recent runs. It rises while the current ones hang, and is infinite until one has ended. */
+  isQuick(now: number): boolean {
+    return this.runMs(now) <= MAX_QUICK_MS
+  }
+
+  /** The mean duration of its recent runs. It rises while all current ones hang, and is infinite until one has ended. */
   runMs(now: number): number {
     if (this.ends === 0) return Number.POSITIVE_INFINITY
     const silence = this.#running * Math.max(0, now - this.#since)

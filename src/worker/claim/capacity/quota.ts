@@ -16,6 +16,8 @@ export class Quota {
   reserved = 0
   /** The shares that need a unit, longest wait first. Idle members are not among them. */
   readonly waiters: Set<Share> = new Set()
+  /** The shares of members that have a backlog, from a reservation until its claim ends. They will need units again soon. */
+  readonly claiming: Set<Share> = new Set()
   readonly #shares = new WeakMap<ShareOwner, Share>()
   readonly #max: () => number
   readonly #maxTurnSize: () => number
@@ -50,10 +52,18 @@ export class Quota {
       const gap = (second ?? first).size - first.size
       const turn = first.owner.hasJobs ? Math.min(this.free / MAX_TURNS, this.#maxTurnSize()) : 0
       const units = Math.ceil(Math.max(gap, turn, this.free / this.waiters.size))
-      first.grant(Math.min(this.free, units))
+      first.grant(Math.min(this.free, units, this.#fairRoom(first)))
       served.add(first)
     }
     return served
+  }
+
+  /** Otherwise a member with slow jobs would collect the units that the others free while they claim (ADR 85). */
+  #fairRoom(share: Share): number {
+    const others = this.claiming.size - Number(this.claiming.has(share))
+    if (others === 0 || !share.owner.isSlow()) return Number.POSITIVE_INFINITY
+    const members = this.waiters.size + this.claiming.difference(this.waiters).size
+    return Math.max(1, Math.floor(this.#max() / members)) - share.size
   }
 
   /** No more shares than units can have any, so the search ends early unless all turns are taken. */
@@ -62,6 +72,7 @@ export class Quota {
     let second: Share | undefined
     for (const share of this.waiters) {
       if (share.taken <= share.held && !share.mayReserve) continue
+      if (this.#fairRoom(share) <= 0) continue
       if (first === undefined || share.size < first.size) [first, second] = [share, first]
       else if (second === undefined || share.size < second.size) second = share
       if (second?.size === 0) break
@@ -77,6 +88,7 @@ export interface ShareOwner {
   readonly granted: Set<Share>
   /** Whether the member's last claim filled a reservation. */
   hasJobs: boolean
+  isSlow(): boolean
   /** The caller has to `balance` the share and `distribute` its quota soon. */
   onChanged(share: Share): void
   onServed(): void
@@ -148,6 +160,7 @@ export class Share {
   }
 
   expire(): void {
+    this.quota.claiming.delete(this)
     this.#expired += this.#reserved
     this.#add(0, -this.#reserved)
   }
@@ -171,7 +184,10 @@ export class Share {
     const held = Math.min(units, this.taken - this.held)
     const rest = units > held && this.mayReserve && wanted.delete(this) ? units - held : 0
     if (rest > 0) granted.add(this)
-    if (rest > 0 && hasJobs) this.turns?.add(this)
+    if (rest > 0 && hasJobs) {
+      this.turns?.add(this)
+      this.quota.claiming.add(this)
+    }
     // A claim that may find little leaves half, so that other members need not wait for it.
     this.#add(held, hasJobs ? rest : Math.ceil(rest / 2))
     this.quota.waiters.delete(this)

@@ -44,11 +44,21 @@ const RESERVATION_TTL_MS = 1_000
 // Larger turns save little more, and the other members wait longer for theirs.
 const MAX_TURN_AHEAD = 16
 
-export function createReservation(options: ReservationOptions): Reservation {
+export function createReservation(
+  options: ReservationOptions,
+  isSlow: ShareOwner['isSlow'],
+): Reservation {
   const { pool, clock, database } = options
   const wanted = new Set<Share>()
   const granted = new Set<Share>()
-  const owner: ShareOwner = { wanted, granted, hasJobs: false, onChanged: pool.onChanged, onServed }
+  const owner: ShareOwner = {
+    wanted,
+    granted,
+    hasJobs: false,
+    isSlow,
+    onChanged: pool.onChanged,
+    onServed,
+  }
   const slots = pool.slots.shareOf(owner)
   slots.turns = pool.turns.get(database) ?? new Set()
   pool.turns.set(database, slots.turns)
@@ -136,6 +146,7 @@ export function createReservation(options: ReservationOptions): Reservation {
       if (wanted.delete(slots)) pool.onChanged(slots)
       claim = { ahead, isExpired: false, shares: new Set([slots, ...granted]) }
       granted.clear()
+      if (owner.hasJobs) pool.slots.claiming.add(slots)
       pool.claims.count += 1
       pool.claims.ahead += ahead
       startTimer()

@@ -27,15 +27,14 @@ export interface SharedSlots extends Pick<SlotPool, 'forming'> {
 }
 
 export function createSharedSlots(setup: WorkerSetup, options: ReservationOptions): SharedSlots {
-  const { pool } = options
+  const { pool, clock } = options
   const own = createSlots({
     ...setup,
-    loads: pool.loads,
     // Nothing is prefetched beyond a cap, so the claims alone keep its total.
     ahead: (isFull, capRate) => (capRate === undefined ? pool.prefetch.maxWaiting(isFull) : 0),
   })
   const { caps } = own
-  const reservation = createReservation(options)
+  const reservation = createReservation(options, () => !own.loads.total.isQuick(clock.now()))
   const { shareOf, roomIn } = reservation
   const share = shareOf(pool.slots)
   const byKind = new Map([...pool.kinds].map(([kind, quota]) => [kind, shareOf(quota)]))

@@ -1,8 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import type { WorkerSetup } from '../../options.ts'
 import { MAX_CLAIM_SIZE } from '../plan/probes.ts'
-import { createLoads } from './loads.ts'
-import type { Loads } from './loads.ts'
 import { createPrefetch, RunRate } from './prefetch.ts'
 import type { Prefetch } from './prefetch.ts'
 import { MAX_TURNS, Quota } from './quota.ts'
@@ -11,7 +9,6 @@ import type { Share } from './quota.ts'
 /** What the workers of a fleet's members have in common. Each uses it through `SharedSlots` (ADR 62). */
 export interface SlotPool {
   readonly prefetch: Prefetch
-  readonly loads: Loads
   readonly slots: Quota
   /** For each kind with a `concurrency`. That of a batch handler counts batches. */
   readonly kinds: ReadonlyMap<string, Quota>
@@ -82,16 +79,10 @@ export function createSlotPool(setup: WorkerSetup, clock: Clock): SlotPool {
   }
   const { concurrency, ahead: limit } = setup
   const rate = new FleetRate(concurrency)
-  const loads = createLoads(clock)
   const maxTurnSize = (): number => rate.endsWithin(TURN_HORIZON_MS, clock.now()) / MAX_TURNS
 
   return {
     prefetch: createPrefetch({ clock, concurrency, limit }, rate),
-    loads: {
-      ...loads,
-      started: (name) => loads.started(name, clock.now()),
-      ended: (name, _now, ranMs) => loads.ended(name, clock.now(), ranMs),
-    },
     slots: new Quota(() => setup.concurrency, maxTurnSize),
     kinds,
     queues,

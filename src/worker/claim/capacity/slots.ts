@@ -1,5 +1,6 @@
 import { createCaps, roomOf } from './caps.ts'
 import type { Cap, Caps, CapsOptions } from './caps.ts'
+import { createLoads } from './loads.ts'
 import type { Loads } from './loads.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 
@@ -66,13 +67,13 @@ export interface ClaimSlots extends Pick<
 
 export interface SlotOptions extends CapsOptions {
   readonly concurrency: number
-  readonly loads: Loads
 }
 
 export function createSlots(options: SlotOptions): Slots {
-  const { ahead, kinds, loads } = options
+  const { ahead, kinds } = options
   let { concurrency } = options
   const caps = createCaps(options)
+  const loads = createLoads()
   let taken = 0
   let maxWaiting = 0
   let isTurnOwed = false

@@ -9,10 +9,16 @@ import { holdsKey } from './overruns.ts'
 const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
 
 /** That of the job or its handler, or else the default if a key or a concurrency limit makes other jobs wait for the run. */
-export function timeoutOf({ policy, isLimited, row }: ActiveRun, kind: JobKind): number | null {
+export function timeoutOf(run: ActiveRun, kind: JobKind): number | null {
+  const { policy, row } = run
   if (policy.timeoutMs !== null) return policy.timeoutMs
-  const blocksOthers = (isLimited && row.isRateOnly === undefined) || holdsKey(row, kind)
+  const blocksOthers = isUnderLimit(run) || holdsKey(row, kind)
   return blocksOthers ? defaultTimeoutOf(kind) : null
+}
+
+/** Whether it was claimed under a concurrency limit of its queue or group. */
+export function isUnderLimit({ isLimited, row }: ActiveRun): boolean {
+  return isLimited && row.isRateOnly === undefined
 }
 
 /**
