@@ -11,6 +11,7 @@ function addWaiters(quota: Quota, length: number, turns = new Set<Share>()): Sha
       wanted: new Set(),
       granted: new Set(),
       hasJobs: true,
+      hasMore: false,
       isSlow: () => false,
       onChanged: () => undefined,
       onServed: () => undefined,

@@ -1,11 +1,11 @@
 import type { Clock } from '../../core/time/clock.ts'
-import type { Claim, Claimer } from './claimer-types.ts'
+import type { Claim, Claimer, ProbingClaimer } from './claimer-types.ts'
 import type { ClaimSlots } from './capacity/slots.ts'
 import type { LimitWaits } from './limits/limit-waits.ts'
 
 /** A claimer for some kinds of a worker, and the slots as they count for those kinds. */
 export interface KindClaimer {
-  readonly claimer: Claimer
+  readonly claimer: Claimer & Pick<ProbingClaimer, 'hasRoomForBacklog'>
   /** Replaces the claim of `claimer`. */
   readonly claim?: Claimer['claim']
   readonly slots: Pick<ClaimSlots, 'free' | 'isForBatches'>
@@ -55,10 +55,7 @@ export function takeTurns(
     let isCapped = false
     if (hasWaitEnded) shuffle()
     if (!hasMore()) emptyAt.clear()
-    for (const member of order) {
-      const isRecent =
-        clock.elapsed() - (emptyAt.get(member) ?? Number.NEGATIVE_INFINITY) < RETRY_INTERVAL_MS
-      if (isRecent || member.slots.free() === 0) continue
+    for (const member of candidates()) {
       // Before the claim, so that a notification during it counts.
       emptyAt.set(member, clock.elapsed())
       result = await (member.claim ?? member.claimer.claim)(only)
@@ -68,7 +65,18 @@ export function takeTurns(
       order = [...order.filter((each) => each !== member), member]
       break
     }
-    return { ...result, hasMore: hasMore(), isCapped, isImmediate: true }
+    const mayResume = result.jobs.length > 0 && members.some(isResumed)
+    return { ...result, hasMore: hasMore() || mayResume, isCapped, isImmediate: true }
+  }
+
+  /** Lazy, because each claim changes the shares of the others. */
+  function* candidates(): Iterable<KindClaimer> {
+    for (const member of order) {
+      const isRecent =
+        clock.elapsed() - (emptyAt.get(member) ?? Number.NEGATIVE_INFINITY) < RETRY_INTERVAL_MS
+      if (isRecent ? isResumed(member) : member.slots.free() > 0) yield member
+    }
+    for (const member of order) if (isResumed(member)) yield member
   }
 
   function hasMore(): boolean {
@@ -101,4 +109,9 @@ export function takeTurns(
       return claimers.some((claimer) => claimer.isSearching)
     },
   }
+}
+
+/** A claimer also has no more jobs if its queues have their fair shares. That ends without a notification. */
+function isResumed({ claimer, slots }: KindClaimer): boolean {
+  return slots.free() > 0 && claimer.hasRoomForBacklog()
 }

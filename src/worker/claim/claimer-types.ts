@@ -58,6 +58,8 @@ export interface Claim {
 /** A claimer that sends the statements itself. */
 export interface ProbingClaimer extends Claimer {
   startSearching(): void
+  /** Whether it knows of a queue with due jobs that has room within its fair share now. */
+  hasRoomForBacklog(): boolean
   /** Whether one of these queues or groups has a due job, whatever its limits allow. */
   hasDueJobs(names: readonly StoredQueue[]): Promise<boolean>
 }

@@ -16,8 +16,8 @@ export class Quota {
   reserved = 0
   /** The shares that need a unit, longest wait first. Idle members are not among them. */
   readonly waiters: Set<Share> = new Set()
-  /** The shares of members that have a backlog, from a reservation until its claim ends. They will need units again soon. */
-  readonly claiming: Set<Share> = new Set()
+  /** Only for slots: the shares that do not wait, but will soon, because their members have a backlog. */
+  readonly expected: Set<Share> = new Set()
   readonly #shares = new WeakMap<ShareOwner, Share>()
   readonly #max: () => number
   readonly #maxTurnSize: () => number
@@ -52,17 +52,18 @@ export class Quota {
       const gap = (second ?? first).size - first.size
       const turn = first.owner.hasJobs ? Math.min(this.free / MAX_TURNS, this.#maxTurnSize()) : 0
       const units = Math.ceil(Math.max(gap, turn, this.free / this.waiters.size))
-      first.grant(Math.min(this.free, units, this.#fairRoom(first)))
+      first.grant(Math.min(this.free, units, this.fairRoom(first)))
       served.add(first)
     }
     return served
   }
 
-  /** Otherwise a member with slow jobs would collect the units that the others free while they claim (ADR 85). */
-  #fairRoom(share: Share): number {
-    const others = this.claiming.size - Number(this.claiming.has(share))
+  /** How many more units it may get. A member with slow jobs would otherwise collect the units that the others free while they claim (ADR 85). */
+  fairRoom(share: Share): number {
+    const others = this.expected.size - Number(this.expected.has(share))
     if (others === 0 || !share.owner.isSlow()) return Number.POSITIVE_INFINITY
-    const members = this.waiters.size + this.claiming.difference(this.waiters).size
+    const isCounted = this.waiters.has(share) || this.expected.has(share)
+    const members = this.waiters.size + this.expected.size + (isCounted ? 0 : 1)
     return Math.max(1, Math.floor(this.#max() / members)) - share.size
   }
 
@@ -72,7 +73,7 @@ export class Quota {
     let second: Share | undefined
     for (const share of this.waiters) {
       if (share.taken <= share.held && !share.mayReserve) continue
-      if (this.#fairRoom(share) <= 0) continue
+      if (this.fairRoom(share) <= 0) continue
       if (first === undefined || share.size < first.size) [first, second] = [share, first]
       else if (second === undefined || share.size < second.size) second = share
       if (second?.size === 0) break
@@ -88,6 +89,8 @@ export interface ShareOwner {
   readonly granted: Set<Share>
   /** Whether the member's last claim filled a reservation. */
   hasJobs: boolean
+  /** Whether its last claim has left due jobs, and another one follows soon. */
+  hasMore: boolean
   isSlow(): boolean
   /** The caller has to `balance` the share and `distribute` its quota soon. */
   onChanged(share: Share): void
@@ -160,7 +163,6 @@ export class Share {
   }
 
   expire(): void {
-    this.quota.claiming.delete(this)
     this.#expired += this.#reserved
     this.#add(0, -this.#reserved)
   }
@@ -174,8 +176,11 @@ export class Share {
   balance(): void {
     if (this.held > this.taken) this.hold(this.taken)
     if (this.#reserved === 0 && this.taken === this.held) this.turns?.delete(this)
-    if (this.taken > this.held || this.owner.wanted.has(this)) this.quota.waiters.add(this)
-    else this.quota.waiters.delete(this)
+    const { waiters, expected } = this.quota
+    if (this.taken > this.held || this.owner.wanted.has(this)) waiters.add(this)
+    else waiters.delete(this)
+    if (this.turns !== undefined && this.owner.hasMore && !waiters.has(this)) expected.add(this)
+    else expected.delete(this)
   }
 
   /** Jobs that are claimed already come first. */
@@ -184,10 +189,7 @@ export class Share {
     const held = Math.min(units, this.taken - this.held)
     const rest = units > held && this.mayReserve && wanted.delete(this) ? units - held : 0
     if (rest > 0) granted.add(this)
-    if (rest > 0 && hasJobs) {
-      this.turns?.add(this)
-      this.quota.claiming.add(this)
-    }
+    if (rest > 0 && hasJobs) this.turns?.add(this)
     // A claim that may find little leaves half, so that other members need not wait for it.
     this.#add(held, hasJobs ? rest : Math.ceil(rest / 2))
     this.quota.waiters.delete(this)
@@ -195,7 +197,7 @@ export class Share {
   }
 
   #available(): number {
-    return this.isContended ? 0 : Math.max(0, this.quota.free)
+    return this.isContended ? 0 : Math.max(0, Math.min(this.quota.free, this.quota.fairRoom(this)))
   }
 
   #add(held: number, reserved: number): void {

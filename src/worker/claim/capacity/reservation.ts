@@ -12,7 +12,7 @@ export interface Reservation {
   /** Begins a claim. False: there is no slot for it, and the loop is woken when there is one. */
   begin(): boolean
   /** Returns what the claim did not fill. `jobs` is undefined if it failed. */
-  end(jobs?: number): void
+  end(jobs?: number, hasMore?: boolean): void
   /** A job is still due. So the member waits for the slots and caps that its last claim lacked. */
   onDue(): void
   /** Returns what was reserved for a claim that will not begin. */
@@ -55,6 +55,7 @@ export function createReservation(
     wanted,
     granted,
     hasJobs: false,
+    hasMore: false,
     isSlow,
     onChanged: pool.onChanged,
     onServed,
@@ -65,6 +66,7 @@ export function createReservation(
   let claim: { ahead: number; isExpired: boolean; readonly shares: Set<Share> } | undefined
   let exhausted: Share[] = []
   let isBeginning = false
+  let endedAt = 0
   let cancelTimer: (() => void) | undefined
 
   function onServed(): void {
@@ -91,8 +93,14 @@ export function createReservation(
     cancelTimer = undefined
   }
 
+  function expect(hasMore: boolean): void {
+    owner.hasMore = hasMore
+    pool.onChanged(slots)
+  }
+
   function expire(): void {
     stopTimer()
+    expect(false)
     for (const share of granted) share.expire()
     expireClaim()
   }
@@ -129,6 +137,8 @@ export function createReservation(
 
   function cancel(): void {
     stopTimer()
+    // A member whose outcomes cannot be written must not keep slots idle.
+    if (clock.elapsed() - endedAt >= RESERVATION_TTL_MS) expect(false)
     for (const share of granted) share.cancelReservation()
     granted.clear()
   }
@@ -146,13 +156,12 @@ export function createReservation(
       if (wanted.delete(slots)) pool.onChanged(slots)
       claim = { ahead, isExpired: false, shares: new Set([slots, ...granted]) }
       granted.clear()
-      if (owner.hasJobs) pool.slots.claiming.add(slots)
       pool.claims.count += 1
       pool.claims.ahead += ahead
       startTimer()
       return true
     },
-    end(jobs) {
+    end(jobs, hasMore = false) {
       if (claim === undefined) return
       stopTimer()
       expireClaim()
@@ -162,6 +171,8 @@ export function createReservation(
       if (jobs !== undefined) pool.silent.delete(database)
       if (granted.size > 0) startTimer()
       owner.hasJobs = jobs !== undefined && jobs > 0 && exhausted.length > 0
+      endedAt = clock.elapsed()
+      expect(hasMore)
       if (owner.hasJobs) onDue()
     },
     onDue,
@@ -170,6 +181,7 @@ export function createReservation(
     close() {
       for (const share of wanted) pool.onChanged(share)
       wanted.clear()
+      expect(false)
       cancel()
     },
     shareOf: (quota) => quota.shareOf(owner),

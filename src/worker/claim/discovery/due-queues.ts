@@ -227,7 +227,7 @@ export function createDueQueues(
         continue
       }
       const where = probesOf(queue)
-      if (!mayProbe(queue, where)) continue
+      if (!mayProbe(queue, where, true)) continue
       if (isAlone) return [queue]
       found.push(queue)
       probeCount += where.length
@@ -284,7 +284,7 @@ export function createDueQueues(
     const isOpen = (queue: string, groups: Groups | null): boolean => {
       const order = ordered().get(queue)?.order
       if (order !== undefined) return order.first(filterOf(queue, mayProbe)) !== undefined
-      if (groups === null) return mayProbe(queue, probesOf(queue))
+      if (groups === null) return mayProbe(queue, probesOf(queue), true)
       return openGroups(queue, 1, mayProbe).length > 0
     }
     const open = rotation.queues.entries().filter(([queue, groups]) => isOpen(queue, groups))
