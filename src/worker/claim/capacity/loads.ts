@@ -61,14 +61,15 @@ export class Load {
   holders = 0
   /** For a queue: what it held when a cap or a limit last stopped it. */
   ceiling: number = Number.POSITIVE_INFINITY
-  readonly #parent: Load | undefined
+  /** That of a group is its queue. */
+  readonly parent: Load | undefined
   readonly #duration = new Average(RUN_WINDOW)
   #running = 0
   // The last end, or the start of a run when none was running.
   #since = 0
 
   constructor(parent?: Load) {
-    this.#parent = parent
+    this.parent = parent
   }
 
   /** How many runs have ended. */
@@ -79,22 +80,22 @@ export class Load {
   count(by: number): void {
     const hadJobs = this.taken > 0
     this.taken += by
-    if (this.#parent === undefined) return
-    this.#parent.holders += Number(this.taken > 0) - Number(hadJobs)
-    this.#parent.count(by)
+    if (this.parent === undefined) return
+    this.parent.holders += Number(this.taken > 0) - Number(hadJobs)
+    this.parent.count(by)
   }
 
   started(now: number): void {
     if (this.#running === 0) this.#since = now
     this.#running += 1
-    this.#parent?.started(now)
+    this.parent?.started(now)
   }
 
   ended(now: number, ranMs: number): void {
     this.#duration.add(ranMs)
     this.#running -= 1
     this.#since = now
-    this.#parent?.ended(now, ranMs)
+    this.parent?.ended(now, ranMs)
   }
 
   isQuick(now: number): boolean {

@@ -1,4 +1,5 @@
-import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
+import { queueOf } from '../../../core/stored-queue.ts'
+import type { Load } from '../../claim/capacity/loads.ts'
 import type { Prefetch } from '../../claim/capacity/prefetch.ts'
 import type { Slots } from '../../claim/capacity/slots.ts'
 import type { WorkerLimits } from '../../claim/limits/worker-limits.ts'
@@ -25,13 +26,12 @@ export function createRunLoads({ slots, prefetch, limits, wakeup }: RunLoadsOpti
   const { waits } = limits.queues
 
   /** The groups of a queue can divide only the slots that its limits, and the caps of its kinds, let it have. */
-  function setCeiling(run: ActiveRun): void {
-    const queue = queueOf(run.queue)
-    const load = loads.ofQueue(queue)
-    const cap = caps.ofKind(run.kind)
-    if (cap !== undefined && cap.taken >= cap.max) load.ceiling = Math.min(load.taken, cap.max)
-    else if (waits.has(queue) && waits.wasFull(queue)) load.ceiling = load.taken
-    else load.ceiling = Number.POSITIVE_INFINITY
+  function ceilingOf(run: ActiveRun, { taken }: Load): number {
+    const cap = caps.exist ? caps.ofKind(run.kind) : undefined
+    if (cap !== undefined && cap.taken >= cap.max) return Math.min(taken, cap.max)
+    const queue = run.isLimited ? queueOf(run.queue) : undefined
+    const isFull = queue !== undefined && waits.has(queue) && waits.wasFull(queue)
+    return isFull ? taken : Number.POSITIVE_INFINITY
   }
 
   /** Its queue cannot use the slot before the run is recorded. A slow queue that took it meanwhile would keep it. */
@@ -43,10 +43,11 @@ export function createRunLoads({ slots, prefetch, limits, wakeup }: RunLoadsOpti
   return {
     started(run, now) {
       for (const { rate } of caps.of(run)) rate.started(now)
-      if (hasGroup(run.queue)) setCeiling(run)
+      const load = loads.ofGroup(run.queue)
+      if (load.parent !== undefined) load.parent.ceiling = ceilingOf(run, load.parent)
       if (run.batchCall !== undefined) return
       prefetch.rate.started(now)
-      loads.ofGroup(run.queue).started(now)
+      load.started(now)
     },
     ended(run, now) {
       for (const { rate } of caps.of(run)) rate.ended(now)
