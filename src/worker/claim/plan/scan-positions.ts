@@ -64,7 +64,7 @@ const MAX_QUEUES = 20_000
 const MAX_FLOORS = 50_000
 
 export function createScanPositions(): ScanPositions {
-  const byQueue = new Map<StoredQueue, Map<string, ScanPosition>>()
+  const byQueue = new Map<StoredQueue, Map<number, ScanPosition>>()
   /** The positions lowered since the last scan began, by queue or by probe. */
   const floors = new Map<StoredQueue, ScanPosition>()
 
@@ -134,8 +134,9 @@ export function positionText(due: number): string {
 // Most probes of a claim have the same position.
 let latest = { due: Number.NaN, text: '' }
 
-function keyInQueue(probe: Probe): string {
-  return `${probe.level} ${probe.kindSet}`
+/** A priority is one digit. */
+function keyInQueue(probe: Probe): number {
+  return probe.kindSet * 10 + probe.level
 }
 
 /** No name of a queue contains U+0000, so this is never the key of a queue. */

@@ -33,7 +33,7 @@ export function recordScan(
   const taken = groupByProbe(claimed, state.space.kindSets)
   // Needed only if the claim had to count.
   const isCapped = plan.mustCount ? cappedProbes(plan, claimed) : never
-  const isPassed = plan.mustCount ? passedBy(plan, taken) : never
+  let isPassed: ReturnType<typeof passedBy> | undefined
   // A claim that counts serves the queues in turn. If it was full, that cut off only the last one and those after it.
   const isFull = plan.mustCount && claimed.length >= state.limit
   const cutFromTurn = isFull ? queuesServed(plan, claimed) - 1 : Number.POSITIVE_INFINITY
@@ -44,7 +44,8 @@ export function recordScan(
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
     // made, but the kind sets of a priority take turns, so being full tells nothing about any of them.
     const exhausted = plan.mustCount
-      ? rows.length < row.most && (isPassed(row) || (row.turn < cutFromTurn && !isCapped(row)))
+      ? rows.length < row.most &&
+        ((row.turn < cutFromTurn && !isCapped(row)) || (isPassed ??= passedBy(plan, taken))(row))
       : pulled < state.limit && rows.length < row.most
     state.positions.scanned(row, { last: positionOf(rows.at(-1)), exhausted, now: state.now })
     return !exhausted
