@@ -35,6 +35,8 @@ export interface Room extends Pick<Slots, 'freeOfKind' | 'freeOfQueue'> {
   freeOfGroup?(name: StoredQueue): number
 }
 
+export type ProbeTest = (priority: number, kindSet: number) => boolean
+
 export interface ClaimPlan {
   readonly rows: readonly ProbeRow[]
   /** Whether the statement has to count jobs, because there are caps or a queue rotates. */
@@ -96,10 +98,8 @@ export function planClaim(
     readonly limit: number
     /** At most this many jobs of one queue, so that jobs of other queues need not wait behind them. */
     readonly share?: number
-    /** Whether a probe may find anything. Default: all may. */
-    readonly mayHave?:
-      | ((queue: StoredQueue, priority: number, kindSet: number) => boolean)
-      | undefined
+    /** Which probes of a queue may find anything. Default: all may. */
+    readonly mayHave?: ((queue: StoredQueue) => ProbeTest) | undefined
   },
   queues: readonly StoredQueue[] = space.queues,
 ): ClaimPlan {
@@ -117,8 +117,9 @@ export function planClaim(
   for (const [turn, queue] of queues.entries()) {
     const queueLimit = Math.min(share, slots.freeOfQueue(queue))
     if (queueLimit === 0) continue
+    const mayFind = mayHave?.(queue)
     for (const { priority, kindSet } of probes) {
-      if (mayHave?.(queue, priority, kindSet.index) === false) continue
+      if (mayFind?.(priority, kindSet.index) === false) continue
       const position = state.positions.of({ queue, level: priority, kindSet: kindSet.index })
       rows.push({
         turn,

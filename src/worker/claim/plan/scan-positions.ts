@@ -135,7 +135,7 @@ export function positionText(due: number): string {
 let latest = { due: Number.NaN, text: '' }
 
 /** A priority is one digit. */
-function keyInQueue(probe: Probe): number {
+export function keyInQueue(probe: Probe): number {
   return probe.kindSet * 10 + probe.level
 }
 

@@ -5,11 +5,13 @@ import type { HiddenRow, NothingHidden } from '../discovery/peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindSet, ProbeSpace } from './probes.ts'
 import { countBy, queuesServed } from './queue-turns.ts'
-import { probeKey } from './scan-positions.ts'
+import { keyInQueue, probeKey } from './scan-positions.ts'
 import type { Probe, ScanPosition, ScanPositions } from './scan-positions.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { storedText } from '../../../core/stored-queue.ts'
 import type { JobsLeft } from '../limits/limit-statements.ts'
+
+type JobsOfProbe = (probe: Probe) => readonly ClaimedRow[] | undefined
 
 interface ScanState {
   readonly space: ProbeSpace
@@ -39,7 +41,7 @@ export function recordScan(
   const cutFromTurn = isFull ? queuesServed(plan, claimed) - 1 : Number.POSITIVE_INFINITY
   let pulled = 0
   return plan.rows.filter((row) => {
-    const rows = taken.get(probeKey(row)) ?? []
+    const rows = taken(row) ?? []
     pulled += rows.length
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
     // made, but the kind sets of a priority take turns, so being full tells nothing about any of them.
@@ -62,7 +64,7 @@ export function recordLimitedScan(
   // Only needed for a group with several probes.
   let isPassed: ReturnType<typeof passedBy> | undefined
   return plan.rows.filter((row) => {
-    const rows = taken.get(probeKey(row)) ?? []
+    const rows = taken(row) ?? []
     const last = rows.at(-1)
     const left = state.leftIn(row.queue)
     const exhausted =
@@ -124,13 +126,10 @@ function cappedProbes(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: Pr
  * kind set jobs are taken in order. So if a later probe returned a job, the earlier ones returned all
  * they had found.
  */
-function passedBy(
-  plan: ClaimPlan,
-  taken: ReadonlyMap<string, readonly ClaimedRow[]>,
-): (row: ProbeRow) => boolean {
+function passedBy(plan: ClaimPlan, taken: JobsOfProbe): (row: ProbeRow) => boolean {
   const furthest = new Map<string, number>()
   for (const row of plan.rows) {
-    if (!taken.has(probeKey(row))) continue
+    if (taken(row) === undefined) continue
     const key = `${row.kindSet} ${storedText(row.queue)}`
     furthest.set(key, Math.max(furthest.get(key) ?? -1, orderOf(row)))
   }
@@ -144,31 +143,30 @@ function orderOf(row: ProbeRow): number {
   return row.places === undefined ? row.level : row.level + PRIORITIES.length
 }
 
-function groupByProbe(
-  claimed: readonly ClaimedRow[],
-  kindSets: readonly KindSet[],
-): ReadonlyMap<string, readonly ClaimedRow[]> {
+function groupByProbe(claimed: readonly ClaimedRow[], kindSets: readonly KindSet[]): JobsOfProbe {
   const indexOfKind = new Map(
     kindSets.flatMap((kindSet, index) => kindSet.kinds.map((kind) => [kind, index] as const)),
   )
-  const groups = new Map<string, ClaimedRow[]>()
+  // Not by `probeKey`, because a claim for groups would build a string for each job.
+  const byQueue = new Map<StoredQueue, Record<number, ClaimedRow[]>>()
   let last: ClaimedRow | undefined
   let group: ClaimedRow[] = []
   for (const row of claimed) {
     // The jobs are in order, so most belong to the group of the one before, and need no key.
     if (last === undefined || !isOfOneProbe(row, last)) {
-      const key = probeKey({
+      const key = keyInQueue({
         queue: row.queue,
         level: row.priority,
         kindSet: indexOfKind.get(row.kind) ?? -1,
       })
-      group = groups.get(key) ?? []
-      groups.set(key, group)
+      const probes = byQueue.get(row.queue) ?? {}
+      byQueue.set(row.queue, probes)
+      group = probes[key] ??= []
     }
     group.push(row)
     last = row
   }
-  return groups
+  return (probe) => byQueue.get(probe.queue)?.[keyInQueue(probe)]
 }
 
 function isOfOneProbe(one: ClaimedRow, other: ClaimedRow): boolean {
