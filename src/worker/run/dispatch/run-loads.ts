@@ -29,8 +29,7 @@ export function createRunLoads({ slots, prefetch, limits, wakeup }: RunLoadsOpti
   function ceilingOf(run: ActiveRun, { taken }: Load): number {
     const cap = caps.exist ? caps.ofKind(run.kind) : undefined
     if (cap !== undefined && cap.taken >= cap.max) return Math.min(taken, cap.max)
-    const queue = run.isLimited ? queueOf(run.queue) : undefined
-    const isFull = queue !== undefined && waits.has(queue) && waits.wasFull(queue)
+    const isFull = run.isLimited && waits.wasFull(queueOf(run.queue))
     return isFull ? taken : Number.POSITIVE_INFINITY
   }
 
