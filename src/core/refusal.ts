@@ -9,6 +9,7 @@ export type RefusalCode =
   | 'id-of-other-kind'
   | 'isolation-lowered'
   | 'key-of-other-group'
+  | 'keyed-child'
   | 'missing-await'
   | 'missing-due'
   | 'missing-group'

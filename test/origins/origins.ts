@@ -26,8 +26,10 @@ export async function runJobs(mill: Mill, kind: JobKind, handler: Handler<JobKin
 
 async function inHandler(mill: Mill, { name }: JobKind, handler: Handler<JobKind>): Promise<void> {
   const parent = defineJob(`parent-${name}`)
-  await mill.enqueue(parent)
+  const { id } = await mill.enqueue(parent)
   await runJobs(mill, parent, handler)
+  const [reason] = (await mill.jobs.explain(id)).reasons
+  if (reason?.code === 'refused') throw new Error(JSON.stringify(reason))
 }
 
 async function command({ args, warnings }: Context, words: readonly string[]): Promise<void> {

@@ -21,7 +21,7 @@ const numbers = (length: number) => Array.from({ length }, (_none, index) => ind
 
 test('a parent gets the result of its child, and holds no slot meanwhile', async () => {
   await using t = await setup()
-  const silent = defineJob('silent', { dedup: 'one' })
+  const silent = defineJob('silent')
   await t.mill
     .worker({ concurrency: 1 })
     .handle(child, (number) => number * 2)

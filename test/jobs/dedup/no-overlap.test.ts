@@ -230,7 +230,7 @@ test('a workflow with a key can call a child of its own kind', async () => {
   const walk = defineJob('walk', { input, dedup: { key: 'k', scope: 'pending' } })
   const done: number[] = []
   const handlers = defineHandlers().handle(walk, async (depth, run) => {
-    if (depth < 2) await run.call(walk, depth + 1, { name: 'deeper' })
+    if (depth < 2) await run.call(walk, depth + 1, { name: 'deeper', dedup: null })
     done.push(depth)
   })
   await mill.enqueue(walk, 0)

@@ -100,7 +100,9 @@ test('such a kind is refused as a follow-up, and runs as a child, which has no k
   const shop = createShop()
   const handlers = defineHandlers()
     .handle(kind, (order, run) => shop.handler(order, run))
-    .handle(parent, (how, run) => (how === 'child' ? run.call(kind, 1) : run.enqueue(kind, 2)))
+    .handle(parent, (how, run) =>
+      how === 'child' ? run.call(kind, 1, { dedup: null }) : run.enqueue(kind, 2),
+    )
   await mill.enqueue(parent, 'child')
   await mill.drain(handlers, { for: '2h' })
   await mill.enqueue(parent, 'follow-up')
