@@ -41,5 +41,6 @@ export function missingOverlapError(schedule: string): InvalidOptionError {
  * reset its failures and its carry, so a failing job would never die and a long one would never end.
  */
 export function skipsByDefault({ keyed }: NewJob): boolean {
-  return keyed?.definition.merge === 'replace' && lacksScope(keyed.mode, 'replace')
+  if (keyed?.mode.type !== 'pending') return false
+  return keyed.definition.merge === 'replace' && lacksScope(keyed.mode, 'replace')
 }

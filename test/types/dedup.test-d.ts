@@ -23,6 +23,8 @@ describe('dedup', () => {
     defineJob('a', { input, dedup: { key, scope: 'live', rerun: true } })
     defineJob('a', { input, dedup: { key, throttle: '5s' } })
     defineJob('a', { input, dedup: { key, debounce: '5s', atMost: 60_000 } })
+    defineJob('a', { input, dedup: { key, debounce: '5s', scope: 'pending' } })
+    defineJob('a', { input, dedup: { key, debounce: '5s', scope: 'live', rerun: true } })
   })
 
   test('rejects two ways at once, and options of another one', () => {
@@ -30,6 +32,10 @@ describe('dedup', () => {
     defineJob('a', { input, dedup: { scope: 'live' } })
     // @ts-expect-error throttle and debounce
     defineJob('a', { input, dedup: { key, throttle: '5s', debounce: '5s' } })
+    // @ts-expect-error a debounce drops no input
+    defineJob('a', { input, dedup: { key, debounce: '5s', scope: 'live' } })
+    // @ts-expect-error a debounce drops no input
+    defineJob('a', { input, dedup: { key, debounce: '5s', scope: 'record' } })
     // @ts-expect-error a scope and a throttle
     defineJob('a', { input, dedup: { key, scope: 'live', throttle: '5s' } })
     // @ts-expect-error rerun belongs to live

@@ -138,6 +138,7 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
     )
   const keeps = key !== undefined || record.merge === 'function'
   const kind = await storedOptionsOf<JobKind>(mill).constantKind(name, keeps ? 'keep' : undefined)
+  const debounceScope = record.dedup?.scope === 'live' ? 'live' : 'pending'
   const overrides = {
     ...(newest !== undefined && { queue: newest.queue }),
     ...(isOnce && { retry: { failures: 1, crashes: 1 } }),
@@ -145,7 +146,7 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
       dedup: {
         key,
         // Otherwise the kind's scope applies, or the rule for a key without one.
-        scope: record.dedup?.debounce === undefined ? undefined : 'pending',
+        scope: record.dedup?.debounce === undefined ? undefined : debounceScope,
         due: 'earlier',
       } as const,
     }),

@@ -158,7 +158,7 @@ begin
     key_fields := '"key":' || to_json(job.dedup_key)::text;
   elsif mode ->> 'type' = 'debounce' then
     mode := mode || '{"merge":"replace"}';
-    key_fields := '"isReplacing":true';
+    key_fields := '"isReplacing":true' || case when mode -> 'rerun' = 'true' then ',"isExclusive":true' else '' end;
   elsif mode ->> 'type' in ('pending', 'live') then
     if mode ->> 'merge' = 'replace' then
       key_fields := '"isReplacing":true';
@@ -176,7 +176,11 @@ begin
     end if;
   end if;
   if mode -> 'lacksScope' = 'true' and dedup_scope is null and mode ->> 'merge' <> 'independent' then
-    if declared -> 'isWorkflow' = 'true' then
+    if declared -> 'isWorkflow' = 'true' and mode ->> 'type' = 'debounce' then
+      perform millrace.reject_argument('dedup_scope', null, format(
+        'Kind %L is a workflow, so its key needs a scope. Name one beside debounce in defineJob(): ''live'' with rerun to wait for the earlier workflow of the key, or ''pending'' to start a second one.', kind
+      ));
+    elsif declared -> 'isWorkflow' = 'true' then
       perform millrace.reject_argument('dedup_scope', null, format(
         'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
       ));

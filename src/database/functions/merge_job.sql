@@ -34,7 +34,8 @@ begin
   if decision = 'replace' then
     if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
       select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
-      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%';
+      -- A debounce with a rerun postpones a held job. Its next claim holds it again if necessary.
+      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%' and not mode @> '{"type":"debounce","rerun":true}';
     end if;
 
     -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction

@@ -181,7 +181,8 @@ begin
   if decision = 'replace' then
     if before.reason = 'rerun' or mode ->> 'atMostMs' is not null then
       select j.options::text, j.created_at into old_options, first_call_at from millrace.jobs j where j.id = before.job_id;
-      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%';
+      -- A debounce with a rerun postpones a held job. Its next claim holds it again if necessary.
+      is_rerun := before.reason = 'rerun' and old_options like '%"isExclusive":true%' and not mode @> '{"type":"debounce","rerun":true}';
     end if;
 
     -- The row needs a new version, so that a claim with an older snapshot does not run the old input. One per transaction
@@ -457,7 +458,7 @@ begin
     key_fields := '"key":' || to_json(job.dedup_key)::text;
   elsif mode ->> 'type' = 'debounce' then
     mode := mode || '{"merge":"replace"}';
-    key_fields := '"isReplacing":true';
+    key_fields := '"isReplacing":true' || case when mode -> 'rerun' = 'true' then ',"isExclusive":true' else '' end;
   elsif mode ->> 'type' in ('pending', 'live') then
     if mode ->> 'merge' = 'replace' then
       key_fields := '"isReplacing":true';
@@ -475,7 +476,11 @@ begin
     end if;
   end if;
   if mode -> 'lacksScope' = 'true' and dedup_scope is null and mode ->> 'merge' <> 'independent' then
-    if declared -> 'isWorkflow' = 'true' then
+    if declared -> 'isWorkflow' = 'true' and mode ->> 'type' = 'debounce' then
+      perform millrace.reject_argument('dedup_scope', null, format(
+        'Kind %L is a workflow, so its key needs a scope. Name one beside debounce in defineJob(): ''live'' with rerun to wait for the earlier workflow of the key, or ''pending'' to start a second one.', kind
+      ));
+    elsif declared -> 'isWorkflow' = 'true' then
       perform millrace.reject_argument('dedup_scope', null, format(
         'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
       ));

@@ -121,8 +121,14 @@ export function dedupFrom({
   const key = { ...declared, ...(acrossGroups === true && { acrossGroups }) }
   if (mode.type === 'throttle') return { ...key, throttle: mode.windowMs }
   if (mode.type === 'debounce') {
-    const { windowMs: debounce, atMostMs: atMost } = mode
-    return { ...key, debounce, ...(atMost !== null && { atMost }) }
+    const { windowMs: debounce, atMostMs: atMost, rerun } = mode
+    return {
+      ...key,
+      debounce,
+      ...(atMost !== null && { atMost }),
+      ...(rerun === false && { scope: 'pending' }),
+      ...(rerun === true && { scope: 'live', rerun }),
+    }
   }
   const { type: scope, lacksScope: _lacksScope, ...rest } = { lacksScope: true, ...mode }
   return { ...key, scope, ...rest }

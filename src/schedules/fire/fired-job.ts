@@ -83,12 +83,13 @@ function modeFrom(text: string): DedupMode {
   const { type, rerun, windowMs, atMostMs } = stored
   const due = stored['due'] === 'new' ? ({ due: 'new' } as const) : {}
   const backoff = stored['keepBackoff'] === true ? ({ keepBackoff: true } as const) : {}
+  const scope = stored['lacksScope'] === true ? ({ lacksScope: true } as const) : {}
   if (type === 'live') return { type, rerun: rerun === true, ...due, ...backoff }
   if (type === 'record') return { type }
   if (type === 'throttle' && typeof windowMs === 'number') return { type, windowMs }
   if (type === 'debounce' && typeof windowMs === 'number') {
-    return { type, windowMs, atMostMs: typeof atMostMs === 'number' ? atMostMs : null }
+    const window = { windowMs, atMostMs: typeof atMostMs === 'number' ? atMostMs : null }
+    return { type, ...window, ...scope, rerun: rerun === true }
   }
-  const scope = stored['lacksScope'] === true ? ({ lacksScope: true } as const) : {}
   return { type: 'pending', ...scope, ...due, ...backoff }
 }

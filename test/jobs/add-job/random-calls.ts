@@ -42,6 +42,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   record: { dedup: { key, scope: 'record' } },
   throttle: { dedup: { key, throttle: '90m' } },
   debounce: { dedup: { key, debounce: '1h' } },
+  'debounce, rerun': { dedup: { key, debounce: '1h', scope: 'live', rerun: true } },
   'debounce, atMost': { dedup: { key, debounce: '2h', atMost: '150m' } },
 }
 

@@ -210,7 +210,7 @@ test('if the response to the check is lost, the job runs once', { tags: ['slow']
 
 test('the testing kit supersedes a debounced job, but no started workflow', async () => {
   await using mill = await testMill({ database: await poolOfFile() })
-  const draft = defineJob('draft', { input, dedup: { key: 'k', debounce: '1s' } })
+  const draft = defineJob('draft', { input, dedup: { key: 'k', debounce: '1s', scope: 'pending' } })
   const done: number[] = []
   const handlers = defineHandlers().handle(draft, async (revision, run) => {
     if (run.number === 1 && revision < 3) await mill.enqueue(draft, revision + 1)

@@ -159,7 +159,7 @@ for (const [title, enqueue] of [
 test.each<[string, object, EnqueueOptions?]>([
   ['a scope in the kind', { dedup: { key: 'A-17', scope: 'pending' } }],
   ['a scope in the call', { dedup: 'A-17' }, { dedup: { scope: 'pending' } }],
-  ['a debounce', { dedup: { key: 'A-17', debounce: '1s' } }],
+  ['a debounce', { dedup: { key: 'A-17', debounce: '1s', scope: 'pending' } }],
   ['a throttle', { dedup: { key: 'A-17', throttle: '1s' } }],
   ['independent jobs', { dedup: 'A-17', merge: 'independent' }],
 ])('with %s, a repeated call starts a second workflow', async (_title, options, call) => {

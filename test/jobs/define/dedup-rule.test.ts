@@ -19,11 +19,15 @@ test.each<readonly [what: string, given: unknown, mode: object]>([
   ['scope live', { key, scope: 'live' }, { type: 'live', rerun: false }],
   ['rerun', { key, scope: 'live', rerun: true }, { type: 'live', rerun: true }],
   ['throttle', { key, throttle: '5s' }, { type: 'throttle', windowMs: 5_000 }],
-  ['debounce', { key, debounce: 200 }, { type: 'debounce', windowMs: 200, atMostMs: null }],
+  [
+    'debounce',
+    { key, debounce: 200 },
+    { type: 'debounce', windowMs: 200, atMostMs: null, lacksScope: true },
+  ],
   [
     'debounce with a maximum',
-    { key, debounce: '1s', atMost: '1m' },
-    { type: 'debounce', windowMs: 1_000, atMostMs: 60_000 },
+    { key, debounce: '1s', atMost: '1m', scope: 'live', rerun: true },
+    { type: 'debounce', windowMs: 1_000, atMostMs: 60_000, rerun: true },
   ],
 ])('%s sets the dedup mode', (_what, value, mode) => {
   expect(readDedup(value).mode).toEqual({ ...mode, acrossGroups: false })
@@ -37,6 +41,8 @@ test.each<readonly [what: string, given: unknown, option: string]>([
   ['a scope that does not exist', { key, scope: 'running' }, 'dedup.scope'],
   ['two modes at once', { key, throttle: '5s', debounce: '5s' }, 'dedup'],
   ['a scope beside a throttle', { key, scope: 'live', throttle: '5s' }, 'dedup'],
+  ['a debounce with record', { key, scope: 'record', debounce: '5s' }, 'dedup.scope'],
+  ['a live debounce without rerun', { key, scope: 'live', debounce: '5s' }, 'dedup.scope'],
   ['rerun without live', { key, rerun: true }, 'dedup.rerun'],
   ['a rerun that is a string', { key, scope: 'live', rerun: 'yes' }, 'dedup.rerun'],
   ['atMost without debounce', { key, atMost: '5s' }, 'dedup.atMost'],
@@ -92,6 +98,7 @@ test.each<readonly [ofKind: object, call: unknown, mode: object]>([
   [{ due: 'new' }, { scope: 'live' }, { type: 'live', rerun: false, due: 'new' }],
   [{ due: 'new' }, { due: 'earlier' }, { type: 'pending', lacksScope: true, due: 'earlier' }],
   [{ due: 'new' }, { scope: 'record' }, { type: 'record' }],
+  [{ debounce: 5, scope: 'live', rerun: true }, { scope: 'live' }, { type: 'live', rerun: true }],
   [{ debounce: 5 }, { scope: 'pending', due: 'new' }, { type: 'pending', due: 'new' }],
 ])('a kind with %j and a call with %j have the mode %j', (ofKind, call, mode) => {
   expect(ruleOf(readDedup({ key, ...ofKind }), call)?.mode).toStrictEqual({

@@ -136,7 +136,9 @@ function dedupWithBackoff({ dedup }: Trial) {
 
 /** Other handlers keep a key alone, which a workflow must not have. */
 function scopeOfWorkflow({ workflow, dedup, keepBackoff }: Trial) {
-  if (workflow === 'none' || !['replace', 'keep', 'merge'].includes(dedup)) return {}
+  if (workflow === 'none') return {}
+  if (dedup === 'debounce') return { dedup: { ...DEDUP.debounce.dedup, scope: 'pending' } } as const
+  if (!['replace', 'keep', 'merge'].includes(dedup)) return {}
   return { dedup: { key, scope: 'pending', keepBackoff: keepBackoff === 'set' } } as const
 }
 

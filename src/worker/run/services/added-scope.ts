@@ -8,6 +8,7 @@ import { withRetries } from '../../../database/connections/with-retries.ts'
 import { statement } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import { hasAttempts, hasRecordedStep } from '../../../jobs/dedup/started-workflows.ts'
+import { hasRerun } from '../../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../../jobs/define/definition.ts'
 import type { JobKind } from '../../../jobs/define/kind.ts'
 import type { ClaimedRow } from '../../claimed-row.ts'
@@ -24,8 +25,15 @@ export function isUnscoped({ dedup_key: key, options }: ClaimedRow): boolean {
 /** Whether the job was enqueued without a scope, and its kind now has one that counts started workflows. */
 export function hasGainedScope(row: ClaimedRow, kind: JobKind): boolean {
   if (row.dedup_key === null) return false
-  const type = definitionOf(kind).dedup?.mode.type
-  return (type === 'record' || type === 'live') && isUnscoped(row)
+  return scopeOf(kind) !== null && isUnscoped(row)
+}
+
+/** Null: the kind lets a second workflow start. */
+function scopeOf(kind: JobKind): YieldParams['scope'] | null {
+  const mode = definitionOf(kind).dedup?.mode
+  if (mode === undefined) return null
+  if (hasRerun(mode)) return 'rerun'
+  return mode.type === 'record' || mode.type === 'live' ? mode.type : null
 }
 
 // A replacing job that has only failed attempts does not count, because a newer one supersedes it.
@@ -78,8 +86,8 @@ export type YieldToStarted = (row: ClaimedRow, kind: JobKind) => Promise<boolean
 
 export function createScopeCheck({ worker, executor, clock }: WorkerEnv): YieldToStarted {
   return async ({ job_id: id, run, options: stored }, kind) => {
-    const mode = definitionOf(kind).dedup?.mode
-    const scope = mode?.type !== 'live' ? 'record' : mode.rerun ? 'rerun' : 'live'
+    const scope = scopeOf(kind)
+    if (scope === null) return false
     const {
       lacksScope: _mark,
       isReplacing,
