@@ -11,7 +11,7 @@ const KEY_MODES = {
   replace: { dedup: key },
   debounce: { dedup: { key, debounce: '1h' } },
   live: { dedup: { key, scope: 'live' } },
-  record: { dedup: { key, scope: 'record' } },
+  record: { dedup: { key, scope: 'record' }, keep: { completed: '7d' } },
   throttle: { dedup: { key, throttle: '1h' } },
 }
 

@@ -5,7 +5,8 @@ const BY_AGE =
   "Retention is by age, not by count: pass a duration such as '7d' (a number means milliseconds), 0 in place of true, or 'forever' in place of false"
 const PLUS_ONE = 'It counts the first attempt too: pass the number of retries plus 1'
 const KEEP_FIRST = "merge: 'keep' in defineJob()"
-const ONCE = "For one job per key while its record is kept, pass { key, scope: 'record' }"
+const ONCE =
+  "For one job per key while its record is kept, pass { key, scope: 'record' } and keep.completed"
 const JOB_KEY_MODES = `'replace' is dedup: { key, due: 'new' }, 'preserve_run_at' is close to dedup: key, and 'unsafe_dedupe' to scope: 'live' with ${KEEP_FIRST}`
 
 /**

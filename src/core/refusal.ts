@@ -13,6 +13,7 @@ export type RefusalCode =
   | 'missing-await'
   | 'missing-due'
   | 'missing-group'
+  | 'missing-keep'
   | 'missing-overlap'
   | 'missing-prefix'
   | 'missing-result'

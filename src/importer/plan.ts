@@ -6,6 +6,7 @@ import { PENDING } from '../jobs/define/dedup-options.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import type { Stamp } from '../jobs/define/options.ts'
+import { usesRecordScope } from '../jobs/define/record-keep.ts'
 import type { Priority } from '../jobs/define/stamped-options.ts'
 import { prepareJob } from '../jobs/enqueue/new-job.ts'
 import type { NewJob, NewJobContext } from '../jobs/enqueue/new-job.ts'
@@ -83,7 +84,9 @@ export async function planWork(
     const due = isMessage
       ? { delay: `${Math.ceil(dueAt - rules.now)}ms` as const }
       : { at: new Date(dueAt) }
-    const options = { ...old.options, ...due, id, priority }
+    // The old retention, often none, would end the key of such a kind early.
+    const keep = usesRecordScope(definitionOf(found.kind).dedup) ? undefined : old.options.keep
+    const options = { ...old.options, ...due, id, priority, keep }
     const { prepared, inputNote } = await prepareInput(found.kind, old, { ...rules, options })
     const { stamp, ...declared } = await reconcileWithKind(prepared, found.kind, rules)
     if (id !== undefined && expiresTooSoon(stamp, dueAt, rules.now)) return stay(expiryText(old))

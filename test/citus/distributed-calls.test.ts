@@ -104,7 +104,7 @@ test.each(ORIGINS)(
       defineJob('keep', { ...keyed, merge: 'keep' }),
       defineJob('merge', { ...keyed, merge: (old, next) => ({ input: old.input + next.input }) }),
       defineJob('live', { ...once, dedup: { key, scope: 'live' }, merge: 'replace' }),
-      defineJob('record', { ...once, dedup: { key, scope: 'record' } }),
+      defineJob('record', { ...once, dedup: { key, scope: 'record' }, keep: { completed: '7d' } }),
       defineJob('throttle', { ...once, dedup: { key, throttle: '1h' } }),
       defineJob('debounce', { ...once, dedup: { key, debounce: '1h' } }),
     ]

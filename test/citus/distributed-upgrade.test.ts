@@ -34,7 +34,11 @@ async function openApp({ open, defineJob, defineOutbox, defineStream, typed }: t
   const keyed = {
     pending: defineJob('pending', { ...echo, dedup: key }),
     live: defineJob('live', { ...echo, dedup: { key, scope: 'live' }, merge: 'keep' }),
-    record: defineJob('record', { ...echo, dedup: { key, scope: 'record' } }),
+    record: defineJob('record', {
+      ...echo,
+      dedup: { key, scope: 'record' },
+      keep: { completed: '7d' },
+    }),
   }
   const review = defineJob('review', { result: input, signals: { go: input } })
   const updates = defineOutbox('updates', { message: input, key: () => 'key', onDead: 'continue' })

@@ -22,7 +22,11 @@ interface Order {
 const TENANTS = ['acme', 'globex', 'initech', 'umbrella']
 const ORDERS_PER_PHASE = 25
 const keyOf = ({ tenant, number }: Order): string => `${tenant} ${number}`
-const ship = defineJob('ship', { input: typed<Order>(), dedup: { key: keyOf, scope: 'record' } })
+const ship = defineJob('ship', {
+  input: typed<Order>(),
+  dedup: { key: keyOf, scope: 'record' },
+  keep: { completed: '7d' },
+})
 const remind = defineJob('remind', {
   input: typed<Order>(),
   dedup: { key: keyOf, scope: 'live' },

@@ -17,7 +17,10 @@ test('enqueue takes a dedup key with its rule', async () => {
   expect(await enqueue('3', '--dedup-scope', 'live', '--merge', 'keep')).toBe(`${id} kept\n`)
   expect(await t.mill.jobs.get(id)).toMatchObject({ input: 2, dueAt: new Date(at) })
   await t.mill.jobs.cancel(id)
-  expect(await enqueue('4', '--dedup-scope', 'record')).toBe(`${id} kept\n`)
+  const lacking = ['enqueue', 'remind', '--dedup-key', 'k', '--dedup-scope', 'record']
+  const { err } = await millrace([...lacking, '-d', t.url, '--schema', t.schema])
+  expect(err).toMatch(/--keep.*How late can a duplicate come/)
+  expect(await enqueue('4', '--dedup-scope', 'record', '--keep', '90d')).toBe(`${id} kept\n`)
 })
 
 test('enqueue with --at and a key needs --dedup-due, also if the kind declares the key', async () => {

@@ -266,3 +266,11 @@ test.each<readonly [object, object]>([
   const rest = { payload: '{}', resumes: { after: now }, remove: () => Promise.resolve([]) }
   expect(await planSchedule({ ...old, ...rest }, rules)).toMatchObject(plan)
 })
+
+test("the old retention does not shorten the key of a kind with scope 'record'", async () => {
+  const dedup = { key: 'k', scope: 'record' } as const
+  const mail = defineJob('mail', { dedup, keep: { completed: 'forever' } })
+  const plan = await planBossJob({ deletion_seconds: 60 }, { kinds: findKinds('m', { mail }) })
+  const keep = { completed: null, cancelled: null, dead: null }
+  expect(plan).toMatchObject({ job: { stamp: { policy: { keep } } } })
+})

@@ -26,6 +26,7 @@ export const reminders = defineJob('reminders', {
   queue: 'mail',
   input: ForUser,
   dedup: { key: ({ userId }) => userId, scope: 'record' }, // an upgrade cancels by this key
+  keep: { completed: '30d' },
 })
 
 export const importCsv = defineJob('import-csv', {

@@ -40,6 +40,7 @@ export function addEnqueueCommand(program: Command): void {
     .option('--at <time>', 'start it at this time: 2030-01-31T12:00:00Z')
     .option('--expires <duration>', 'expire it if it has not started within this duration: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: that of the kind)')
+    .option('--keep <duration>', 'how long its record stays once it has completed: 90d, or forever')
     .option('--id <ulid>', 'your own id; enqueueing the same id again has no effect')
     .option('--dedup-key <key>', 'deduplicate against other jobs of the kind with this key')
     .addOption(
@@ -93,6 +94,7 @@ export interface EnqueueFlags extends GroupFlags, RetryFlags {
   readonly at?: string
   readonly expires?: string
   readonly timeout?: string
+  readonly keep?: string
   readonly id?: string
   readonly dedupKey?: string
   readonly dedupScope?: (typeof SCOPES)[number]
@@ -114,7 +116,7 @@ async function enqueue(mill: Mill, job: NewJob, flags: EnqueueFlags): Promise<En
   const key = stored.ofCall(kind, job.options)['dedup.key']
   const waiting = key === undefined ? null : await ifPermitted(findWaitingJob(mill, job.kind, key))
   const before = waiting === null ? null : await ifPermitted(stored.ofJob(waiting))
-  const result = await mill.enqueue(kind, job.input, job.options).catch(nameDueFlag)
+  const result = await mill.enqueue(kind, job.input, job.options).catch(nameMissingFlag)
   for (const warning of warnings) printWarning(warning)
   if (result.outcome === 'replaced' && result.id === waiting) {
     // The job is replaced, so the command must not fail any more.
@@ -124,7 +126,12 @@ async function enqueue(mill: Mill, job: NewJob, flags: EnqueueFlags): Promise<En
   return result
 }
 
-function nameDueFlag(error: unknown): never {
+function nameMissingFlag(error: unknown): never {
+  if (refusalCodeOf(error) === 'missing-keep') {
+    const fix =
+      "a key with the scope record ends when its job's record is deleted. How late can a duplicate come? Pass that period, such as 90d or forever, or --declared if the kind names it."
+    throw new InvalidOptionError('--keep', undefined, fix)
+  }
   if (refusalCodeOf(error) !== 'missing-due') throw error
   const fix =
     'a waiting job with the same key would get this input, so --at needs it. With earlier, the job keeps the earlier of the two times, and this input may run before --at. With new, it moves to --at, even if it is due now.'
@@ -158,6 +165,7 @@ export function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
     expires: optionalDuration('--expires', flags.expires),
     timeout: optionalDuration('--timeout', flags.timeout),
     retry: retryOption(flags),
+    keep: keepOption(flags.keep),
     id: flags.id,
     dedup: dedupOption(flags),
     ...(flags.at === undefined
@@ -184,6 +192,11 @@ function dedupOption(flags: EnqueueFlags): EnqueueOptions['dedup'] {
   if (due !== undefined) throw new InvalidOptionError('--dedup-due', due, fix)
   if (merge === 'replace') throw new InvalidOptionError('--merge', merge, fix)
   return { key, scope }
+}
+
+function keepOption(text: string | undefined): EnqueueOptions['keep'] {
+  if (text === undefined) return undefined
+  return { completed: text === 'forever' ? text : durationOption('--keep', text) }
 }
 
 function optionalDuration(option: string, text: string | undefined): Duration | undefined {

@@ -26,6 +26,7 @@ const FLAGS: Readonly<Partial<Record<KindRecord['computed'][number], string>>> =
   retry: '--failures or --crashes',
   timeout: '--timeout',
   expires: '--expires',
+  keep: '--keep',
   dedup: '--dedup-key',
 }
 const USE_CODE = 'Use the kind from defineJob() in your code.'
@@ -155,7 +156,9 @@ function cureOf(record: KindRecord, call: KindCall): string {
   if (record.outbox !== null && call.isSchedule === true) return NO_SCHEDULED_MESSAGES
   return flagsCure([
     ...(call.isDeclared ? [] : ['--declared']),
-    ...omittedOptions(record, call.options).map((option) => FLAGS[option]),
+    ...omittedOptions(record, call.options).map((option) =>
+      option === 'keep' && call.isSchedule === true ? undefined : FLAGS[option],
+    ),
     ...(needsMergeFunction(record, call) ? [call.isSchedule === true ? undefined : '--merge'] : []),
   ])
 }

@@ -116,6 +116,10 @@ async function planEnqueue(job: NewJob, context: RouteContext): Promise<EnqueueP
   }
   const omitted = omittedOptions(record, options)
   const hasKey = (options.dedup ?? record.dedup?.key) !== undefined
+  if (hasKey && record.dedup?.scope === 'record' && omitted.includes('keep')) {
+    const fix = `kind "${name}" computes how long its keys last with a function, which the dashboard cannot call. ${LIST_THE_KIND}`
+    throw new InvalidOptionError('keep', undefined, fix)
+  }
   const uncalled = [...omitted, ...(record.merge === 'function' && hasKey ? ['merge'] : [])]
   const warning = `Kind "${name}" computes these options with functions that the dashboard could not call: ${uncalled.join(', ')}.`
   const warnings = uncalled.length === 0 ? [] : [warning]

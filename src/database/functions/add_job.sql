@@ -182,10 +182,33 @@ begin
       ));
     elsif declared -> 'isWorkflow' = 'true' then
       perform millrace.reject_argument('dedup_scope', null, format(
-        'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
+        'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' with keep.completed for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
       ));
     end if;
     key_fields := concat_ws(',', '"lacksScope":true', key_fields);
+  end if;
+
+  -- A key with scope record ends with its record, so the kind or the call must say when (ADR 89). A worker of 0.8.0 may have
+  -- published that scope without keep. Its callers cannot correct the kind, so their jobs get the defaults.
+  if dedup_scope = 'record' or declared #>> '{dedup,mode,type}' = 'record' then
+    if declared #> '{settings,keepCompleted}' is not null or passed #>> '{keep,completed}' is not null then
+      -- The states that both leave out last at least as long. A JSON null means forever.
+      if declared #> '{settings,keepCancelled}' is null and passed #>> '{keep,cancelled}' is null and (
+        settings -> 'keepCompleted' = 'null' or nullif(coalesce(settings -> 'keepCancelled', '604800000'), 'null') < settings -> 'keepCompleted'
+      ) then
+        settings := jsonb_set(settings, '{keepCancelled}', settings -> 'keepCompleted');
+      end if;
+      if declared #> '{settings,keepDead}' is null and passed #>> '{keep,dead}' is null and (
+        settings -> 'keepCompleted' = 'null' or nullif(coalesce(settings -> 'keepDead', '2592000000'), 'null') < settings -> 'keepCompleted'
+      ) then
+        settings := jsonb_set(settings, '{keepDead}', settings -> 'keepCompleted');
+      end if;
+    elsif mode ->> 'type' = 'record'
+      and (declared #>> '{dedup,mode,type}' is distinct from 'record' or jsonb_exists(declared -> 'computed', 'keep'))
+    then
+      perform millrace.reject_argument('keep.completed', null,
+        'A key with scope record ends when the record of its job is deleted. How late can a duplicate come? Name that period in defineJob(), or pass options => ''{"keep": {"completed": "90d"}}'', or "forever".');
+    end if;
   end if;
 
   -- A `dedup` that 0.7.0 has published has no acrossGroups, and applies across groups.

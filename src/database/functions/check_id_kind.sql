@@ -7,7 +7,7 @@ as $body$
 begin
   if (select j.kind from millrace.jobs j where j.id = found_id) <> asked_kind then
     perform millrace.reject_argument('id', asked_id,
-      'A job of another kind was enqueued with this id. Give each job its own id, or pass the value to add_job as dedup_key with dedup_scope => ''record'', because each kind has its own keys.');
+      'A job of another kind was enqueued with this id. Give each job its own id, or pass the value to add_job as dedup_key with dedup_scope => ''record'' and keep.completed, because each kind has its own keys.');
   end if;
 end
 $body$;

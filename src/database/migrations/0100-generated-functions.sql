@@ -106,6 +106,25 @@ $body$;
 
 comment on function millrace.apply_cancel is 'Internal: cancels one job for `cancel_job`.';
 
+-- Security definer: a role that calls `enqueue` may read only the ids of jobs. So the error does not name the other kind.
+create or replace function millrace.check_id_kind(asked_id text, found_id text, asked_kind text) returns void
+language plpgsql stable security definer
+set search_path = pg_catalog, pg_temp
+set enable_seqscan = off
+as $body$
+begin
+  if (select j.kind from millrace.jobs j where j.id = found_id) <> asked_kind then
+    perform millrace.reject_argument('id', asked_id,
+      'A job of another kind was enqueued with this id. Give each job its own id, or pass the value to add_job as dedup_key with dedup_scope => ''record'' and keep.completed, because each kind has its own keys.');
+  end if;
+end
+$body$;
+
+-- Roles that may call `enqueue` must not need a new grant.
+grant execute on function millrace.check_id_kind to public;
+
+comment on function millrace.check_id_kind is 'Internal. Raises an error if a repeated id belongs to a job of another kind.';
+
 -- The client calls merge functions, logs warnings and reads its clock again after a wait. A free key needs none of
 -- these, and usually neither does a pending job that has never run.
 create or replace function millrace.needs_client(job record, pending record, existing record, mode jsonb, at timestamptz)
@@ -482,10 +501,33 @@ begin
       ));
     elsif declared -> 'isWorkflow' = 'true' then
       perform millrace.reject_argument('dedup_scope', null, format(
-        'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
+        'Kind %L is a workflow, so its key needs a scope. Name one in defineJob(), or pass ''record'' with keep.completed for work that must happen once, ''live'' to ignore a call while the workflow is open, or ''pending'' to start a second one.', kind
       ));
     end if;
     key_fields := concat_ws(',', '"lacksScope":true', key_fields);
+  end if;
+
+  -- A key with scope record ends with its record, so the kind or the call must say when (ADR 89). A worker of 0.8.0 may have
+  -- published that scope without keep. Its callers cannot correct the kind, so their jobs get the defaults.
+  if dedup_scope = 'record' or declared #>> '{dedup,mode,type}' = 'record' then
+    if declared #> '{settings,keepCompleted}' is not null or passed #>> '{keep,completed}' is not null then
+      -- The states that both leave out last at least as long. A JSON null means forever.
+      if declared #> '{settings,keepCancelled}' is null and passed #>> '{keep,cancelled}' is null and (
+        settings -> 'keepCompleted' = 'null' or nullif(coalesce(settings -> 'keepCancelled', '604800000'), 'null') < settings -> 'keepCompleted'
+      ) then
+        settings := jsonb_set(settings, '{keepCancelled}', settings -> 'keepCompleted');
+      end if;
+      if declared #> '{settings,keepDead}' is null and passed #>> '{keep,dead}' is null and (
+        settings -> 'keepCompleted' = 'null' or nullif(coalesce(settings -> 'keepDead', '2592000000'), 'null') < settings -> 'keepCompleted'
+      ) then
+        settings := jsonb_set(settings, '{keepDead}', settings -> 'keepCompleted');
+      end if;
+    elsif mode ->> 'type' = 'record'
+      and (declared #>> '{dedup,mode,type}' is distinct from 'record' or jsonb_exists(declared -> 'computed', 'keep'))
+    then
+      perform millrace.reject_argument('keep.completed', null,
+        'A key with scope record ends when the record of its job is deleted. How late can a duplicate come? Name that period in defineJob(), or pass options => ''{"keep": {"completed": "90d"}}'', or "forever".');
+    end if;
   end if;
 
   -- A `dedup` that 0.7.0 has published has no acrossGroups, and applies across groups.

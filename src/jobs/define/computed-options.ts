@@ -8,6 +8,7 @@ import { kindFrom } from './kind.ts'
 import { DEFAULT_QUEUE, derivedFrom, stampOptions, storedSettings } from './options.ts'
 import type { Stamp, StampContext } from './options.ts'
 import { decodePolicy, DEFAULT_POLICY, hasDefaultRetry } from './policy.ts'
+import { usesRecordScope, withRecordKeep } from './record-keep.ts'
 import { SETTINGS, SETTINGS_OF } from './stamped-options.ts'
 import type { Setting, Settings } from './stamped-options.ts'
 
@@ -34,7 +35,10 @@ export interface ComputedInput extends Omit<NewInput, 'parsed'> {
 export function recompute(stamp: Stamp, input: ComputedInput, kept: readonly Setting[]): Stamp {
   const { definition, declared, queues } = input
   const old = settingsOf(stamp)
-  const fresh = { ...declared, ...pick(old, kept) }
+  const named = { ...declared, ...pick(old, kept) }
+  const fresh = usesRecordScope(definition.dedup)
+    ? withRecordKeep(named, queues?.defaultsOf(named.queue ?? DEFAULT_QUEUE))
+    : named
   const computed = new Set(definition.derived.flatMap(({ option }) => SETTINGS_OF[option]))
   const hasMoved = computed.has('queue') && (fresh.queue ?? DEFAULT_QUEUE) !== old.queue
   const unchanged = SETTINGS.filter(

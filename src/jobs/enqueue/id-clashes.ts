@@ -46,6 +46,6 @@ export async function refuseIdClashes(runner: Runner, calls: readonly KeptCall[]
 }
 
 function idClashError(id: string, kind: string, other: string): Error {
-  const rule = `a job of kind "${other}" was enqueued with this id, so the job of kind "${kind}" cannot have it. Give each job its own id, or pass the value as dedup: { key, scope: 'record' }, because each kind has its own keys.`
+  const rule = `a job of kind "${other}" was enqueued with this id, so the job of kind "${kind}" cannot have it. Give each job its own id, or pass the value as dedup: { key, scope: 'record' } with keep.completed, because each kind has its own keys.`
   return asRefusal('id-of-other-kind', new InvalidOptionError('id', id, rule))
 }

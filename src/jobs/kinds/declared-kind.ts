@@ -33,6 +33,7 @@ export function declaredKind(name: string, declaration: Declaration): JobKind {
 export function constantDefinition(name: string, declaration: Declaration): Definition {
   const { settings, dedup, merge, hooks, limits, signals, isWorkflow, hasInput } = declaration
   const input = typed<unknown>()
+  const namesKeep = settings.keepCompleted !== undefined || declaration.computed.includes('keep')
   return {
     ...definitionFrom(name, hasInput ? { input } : {}),
     settings,
@@ -42,6 +43,7 @@ export function constantDefinition(name: string, declaration: Declaration): Defi
     // `stampOptions` marks a kind with options for steps as a workflow.
     steps: isWorkflow ? { failures: 1 } : {},
     ...(limits !== undefined && { limits }),
+    ...(dedup?.mode.type === 'record' && !namesKeep && { hasDefaultKeep: true }),
     ...(declaration.outbox?.halts === true && { defaultRetry: HALTING_RETRY }),
     ...(hooks.length > 0 && {
       hooks: hooks.map((hook) => ({

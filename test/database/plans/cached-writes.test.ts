@@ -38,7 +38,9 @@ const KEYED = [
   { key, scope: 'live', rerun: true } as const,
   { key, scope: 'record' } as const,
   { key, throttle: '1h' } as const,
-].map((dedup, n) => defineJob(`keyed-${n}`, { input: typed<string>(), dedup }))
+].map((dedup, n) =>
+  defineJob(`keyed-${n}`, { input: typed<string>(), dedup, keep: { completed: '7d' } }),
+)
 
 /** A new key and a duplicate for each rule, as a single job and as a list. */
 const KEYED_CALLS = KEYED.flatMap((kind) => {

@@ -95,7 +95,7 @@ const EXISTING = ['a pending', 'a running', 'a finished'] as const
 const dedupForms = Object.entries(DEDUPS).flatMap(([mode, dedup]) =>
   Object.entries(MERGES).flatMap(([rule, merge]) => {
     if (mode === 'record' && merge !== undefined) return []
-    const kind = defineJob(`${mode}.${rule}`, { input, dedup, merge })
+    const kind = defineJob(`${mode}.${rule}`, { input, dedup, merge, keep: { completed: '7d' } })
     return formsOf(kind, ['no', ...EXISTING], enqueuesOf(kind), merge === undefined)
   }),
 )

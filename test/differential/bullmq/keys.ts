@@ -76,7 +76,7 @@ async function throughLife({ add, take }: ManualQueue, isFailure = false): Promi
   return names
 }
 
-const RECORD = { dedup: { key: 'key', scope: 'record' } } as const
+const RECORD = { dedup: { key: 'key', scope: 'record' }, keep: { completed: '7d' } } as const
 const throttled = defineJob('job', { input, dedup: { key: 'key', throttle: '1h' } })
 
 export const keys: readonly Scenario<BullmqSide>[] = [

@@ -7,7 +7,7 @@ import { HOUR_MS, hoursUntil, input, MONDAY, named } from '../values.ts'
 import type { Untyped } from '../values.ts'
 import type { BullmqSide } from './side.ts'
 
-const job = defineJob('job', { input, queue: 'job' })
+const job = defineJob('job', { input, queue: 'job', keep: { completed: '7d' } })
 const NOW = { block: false }
 
 function bulk(...names: string[]): object[] {

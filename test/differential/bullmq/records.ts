@@ -7,6 +7,7 @@ import type { BullmqSide } from './side.ts'
 
 const job = defineJob('job', { input, queue: 'job' })
 const dedup = { key: 'key', scope: 'record' } as const
+const keep = { completed: '7d' } as const
 
 export const records: readonly Scenario<BullmqSide>[] = [
   {
@@ -20,7 +21,7 @@ export const records: readonly Scenario<BullmqSide>[] = [
       return logged(1)
     },
     async millrace({ mill, work, log, logged }) {
-      await mill.enqueue(job, { name: 'a' }, { priority: 7, dedup })
+      await mill.enqueue(job, { name: 'a' }, { priority: 7, dedup, keep })
       await work(job, (_, run) => log([run.priority, hoursUntil(run.dueAt), run.dedupKey]))
       return logged(1)
     },
@@ -38,7 +39,7 @@ export const records: readonly Scenario<BullmqSide>[] = [
     },
     async millrace({ mill }) {
       const ids = (await mill.enqueueMany(job, named('a', 'b', 'c'))).map(({ id }) => id)
-      await mill.enqueue(job, { name: 'd' }, { dedup })
+      await mill.enqueue(job, { name: 'd' }, { dedup, keep })
       const find = async (filter: JobFilter) =>
         (await mill.jobs.list(filter, { order: 'oldest' }).page()).items.map(({ input }) => input)
       return [

@@ -322,7 +322,11 @@ export const workflows: readonly Scenario<DbosSide>[] = [
         results.push(
           await resultOf(
             mill,
-            await mill.enqueue(kind, { name }, { dedup: { key: 'id', scope: 'record' } }),
+            await mill.enqueue(
+              kind,
+              { name },
+              { dedup: { key: 'id', scope: 'record' }, keep: { completed: '7d' } },
+            ),
           ),
         )
       return [results, await logged(1)]

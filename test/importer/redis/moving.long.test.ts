@@ -34,7 +34,10 @@ describe.runIf(hasRedis).each(variants('5.1', '5', '6'))('jobs of BullMQ %s', (r
       dueAt: new Date(Math.floor(score / 4_096)),
     })
     const dedup = { key: () => 'order-7', scope: 'record' } as const
-    const again = await mill.enqueue(defineJob('mail', { input: typed(), dedup }), {})
+    const again = await mill.enqueue(
+      defineJob('mail', { input: typed(), dedup, keep: { completed: '7d' } }),
+      {},
+    )
     expect(again.id).toBe(row?.['id'])
     expect(await redis.keys('*order-7*')).toEqual([])
     expect(await sql(`select from millrace.throttles where kind = 'millrace.import'`)).toEqual([])

@@ -31,7 +31,7 @@ test('an invalid job that no worker has rejected supersedes a valid one', async 
 
 test.each<[string, object]>([
   ['keep', { dedup: 'k', merge: 'keep' }],
-  ['record', { dedup: { key: 'k', scope: 'record' } }],
+  ['record', { dedup: { key: 'k', scope: 'record' }, keep: { completed: '7d' } }],
 ])('with %s, a valid call is dropped as the duplicate of an invalid job', async (_, options) => {
   await using t = await setup()
   const kind = defineJob('order', { ...options, input })

@@ -1,5 +1,6 @@
 import { defineJob, InvalidOptionError, typed } from 'millrace'
 import type { EnqueueOptions, HookInput, JobKind, QueueDefaults, StampedOptions } from 'millrace'
+import { definitionOf } from '../../../src/jobs/define/definition.ts'
 import type { Dedup } from '../../../src/jobs/define/dedup-options.ts'
 import { pick } from '../../torture/random.ts'
 import type { Random } from '../../torture/random.ts'
@@ -39,7 +40,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'rerun, keep': { dedup: { key, scope: 'live', rerun: true }, merge: 'keep' },
   'pending, acrossGroups': { dedup: { key, acrossGroups: true } },
   'rerun, acrossGroups': { dedup: { key, scope: 'live', rerun: true, acrossGroups: true } },
-  record: { dedup: { key, scope: 'record' } },
+  record: { dedup: { key, scope: 'record' }, keep: { completed: '5w' } },
   throttle: { dedup: { key, throttle: '90m' } },
   debounce: { dedup: { key, debounce: '1h' } },
   'debounce, rerun': { dedup: { key, debounce: '1h', scope: 'live', rerun: true } },
@@ -138,7 +139,7 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
         priority: _priority,
         retry,
         ...rest
-      } = random() < 0.5 ? {} : randomOptions(random)
+      }: StampedOptions = random() < 0.5 ? {} : randomOptions(random)
       const priority = sometimes(random, [0, 5, 9])
       const at = inHours(sometimes(random, [-1, 1, 3]))
       const expires = inHours(sometimes(random, [4.5, undefined]))
@@ -152,6 +153,8 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
         at === undefined ? sometimes(random, dues) : oneOf(random, [...dues, undefined])
       const due = hasDue ? anyDue : undefined
       const dedup = scope === 'record' ? { key: input.key, scope } : { key: input.key, scope, due }
+      if (scope === 'record' && definitionOf(kind).settings.keepCompleted === undefined)
+        rest.keep = { ...rest.keep, completed: rest.keep?.completed ?? '10d' }
       const shared = { id, queue, cost, priority }
       return {
         input,
@@ -171,7 +174,9 @@ export function randomSubject(random: Random, rule: Rule, now: () => number = Da
           expires_at: expires,
           group_name: computesGroup ? (input.tenant ?? '') : group,
           failures: retry?.failures,
-          options: retry && { ...rest, retry: { ...retry, failures: undefined } },
+          options: retry
+            ? { ...rest, retry: { ...retry, failures: undefined } }
+            : rest.keep && rest,
           dedup_key: input.key ?? (computesKey ? '' : undefined),
           dedup_scope: scope,
           dedup_due: due,

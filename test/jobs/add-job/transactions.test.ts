@@ -8,7 +8,7 @@ import { claimWithSql } from '../../support/transitions.ts'
 import { claimOnly } from '../dedup/claims.ts'
 import { addJob, publish } from './calls.ts'
 
-const sync = defineJob('sync', { input: typed<number>() })
+const sync = defineJob('sync', { input: typed<number>(), keep: { completed: '7d' } })
 const key = 'a "key" \\ \n\u0001 é 😀'
 const add = (sql: Client, payload: number, more: object = {}) =>
   addJob(sql, 'sync', { payload, dedup_key: key, ...more })

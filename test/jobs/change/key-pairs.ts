@@ -10,7 +10,7 @@ export const SCOPES = {
   independent: { dedup: { key: 'doc' }, merge: 'independent' },
   live: { dedup: { key: 'doc', scope: 'live' }, merge: 'keep' },
   rerun: { dedup: { key: 'doc', scope: 'live', rerun: true } },
-  record: { dedup: { key: 'doc', scope: 'record' } },
+  record: { dedup: { key: 'doc', scope: 'record' }, keep: { completed: '7d' } },
   throttle: { dedup: { key: 'doc', throttle: '1h' } },
   debounce: { dedup: { key: 'doc', debounce: '1h' } },
 } as const

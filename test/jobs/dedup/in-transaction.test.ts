@@ -204,7 +204,10 @@ test('a key that never becomes free fails the call, but not the transaction', as
     begin;
     create function skip_row() returns trigger language plpgsql as 'begin return null; end';
     create trigger skip_row before insert on ready for each row execute function skip_row()`)
-  const sync = defineJob('sync', { dedup: { key: 'a', scope: 'record' } })
+  const sync = defineJob('sync', {
+    dedup: { key: 'a', scope: 'record' },
+    keep: { completed: '7d' },
+  })
   await expect(t.mill.in(t.sql).enqueue(sync)).rejects.toThrow('changed 100 times')
   expect((await t.sql.query('select from jobs')).rows).toEqual([])
   await t.sql.query('rollback')

@@ -24,8 +24,16 @@ async function countLocks(session: Client): Promise<number> {
 }
 
 describe.each(['live', 'record'] as const)('scope %s', { tags: ['slow'] }, (scope) => {
-  const order = defineJob('order', { input, dedup: { key: String, scope } })
-  const refund = defineJob('refund', { input, dedup: { key: String, scope } })
+  const order = defineJob('order', {
+    input,
+    dedup: { key: String, scope },
+    keep: { completed: '7d' },
+  })
+  const refund = defineJob('refund', {
+    input,
+    dedup: { key: String, scope },
+    keep: { completed: '7d' },
+  })
 
   test('large transactions with disjoint keys hold bounded locks, and never wait for each other', async () => {
     await using t = await setup()
@@ -128,7 +136,11 @@ test(
   { tags: ['slow'] },
   async () => {
     await using t = await setup()
-    const order = defineJob('order', { input, dedup: { key: String, scope: 'record' } })
+    const order = defineJob('order', {
+      input,
+      dedup: { key: String, scope: 'record' },
+      keep: { completed: '7d' },
+    })
     await t.mill.enqueueMany(order, keys('shared', 60))
     for (const prefix of 'abcd')
       await t.mill.in(await begin(t)).enqueueMany(order, keys(prefix, 60))

@@ -14,7 +14,7 @@ const input = typed<number>()
 const add = (a: { input: number }, b: { input: number }) => ({ input: a.input + b.input })
 const save = defineJob('save', { input, dedup: 'k' })
 const sum = defineJob('sum', { input, dedup: 'k', merge: add })
-const keep = defineJob('keep', { input, dedup: 'k', merge: 'keep' })
+const keep = defineJob('keep', { input, dedup: 'k', merge: 'keep', keep: { completed: '7d' } })
 
 type Kind = typeof save | typeof sum | typeof keep
 

@@ -49,6 +49,7 @@ const lists = fc.array(
         { scope: 'live', due: 'new' },
         { scope: 'record' },
       ),
+      keep: fc.constant({ completed: '7d' } as const),
       expires: fc.constantFrom('1d', '2d', undefined),
       queue: fc.constantFrom('default', 'other'),
     }),

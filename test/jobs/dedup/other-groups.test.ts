@@ -28,6 +28,7 @@ const MODES = {
 /** Its input is its group, or empty for none. */
 const invoiceOf = (dedup: Dedup<string>, merge?: 'independent') =>
   defineJob('invoice', {
+    keep: { completed: '7d' },
     input: typed<string>(),
     group: (tenant) => tenant || undefined,
     dedup,

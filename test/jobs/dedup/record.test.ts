@@ -9,7 +9,11 @@ import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
 
 const input = typed<{ order: string; n?: number }>()
-const ship = defineJob('ship', { input, dedup: { key: ({ order }) => order, scope: 'record' } })
+const ship = defineJob('ship', {
+  input,
+  dedup: { key: ({ order }) => order, scope: 'record' },
+  keep: { completed: '7d' },
+})
 const A = { order: 'a' }
 const OWN_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
@@ -51,7 +55,11 @@ test.each(['completed', 'dead', 'cancelled'])(
 
 test('keys and kinds are independent, and a repeated id takes no key', async () => {
   await using t = await setup()
-  const bill = defineJob('bill', { input, dedup: { key: 'b', scope: 'record' } })
+  const bill = defineJob('bill', {
+    input,
+    dedup: { key: 'b', scope: 'record' },
+    keep: { completed: '7d' },
+  })
   await t.mill.enqueue(ship, A, { id: OWN_ID })
   await t.mill.enqueue(bill, A)
   const b = { order: 'b' }

@@ -8,12 +8,12 @@ import type { ManualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const input = typed<number>()
-const plain = defineJob('plain', { input })
+const plain = defineJob('plain', { input, keep: { completed: '7d' } })
 const key = 'k'
 const MOVE = { key, due: 'new' } as const
 const PENDING = { dedup: { key, scope: 'pending' } } as const
 const LIVE = { dedup: { key, scope: 'live' } } as const
-const RECORD = { dedup: { key, scope: 'record' } } as const
+const RECORD = { dedup: { key, scope: 'record' }, keep: { completed: '7d' } } as const
 
 /** In seconds after noon. */
 async function dueOf(t: ManualSetup, id: string): Promise<number> {

@@ -16,7 +16,11 @@ const REFUSED = "Refused 'missing-scope'"
 const input = typed<number>()
 const signals = { paid: input }
 const plain = defineJob('order', { input, dedup: 'A-17' })
-const recorded = defineJob('order', { input, dedup: { key: 'A-17', scope: 'record' } })
+const recorded = defineJob('order', {
+  input,
+  dedup: { key: 'A-17', scope: 'record' },
+  keep: { completed: '7d' },
+})
 
 function createShop() {
   const log: string[] = []
@@ -225,7 +229,11 @@ describe('the deploy that adds a scope', () => {
     async (scope) => {
       await using t = await manualSetup()
       const shop = createShop()
-      const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
+      const scoped = defineJob('order', {
+        input,
+        dedup: { key: 'A-17', scope },
+        keep: { completed: '7d' },
+      })
       const { id } = await t.mill.enqueue(plain, 1)
       await deploy(t, shop, plain)
       expect(await t.mill.enqueue(plain, 1)).toMatchObject({ id })
@@ -257,7 +265,11 @@ describe('the deploy that adds a scope', () => {
           t,
           defineJob('order', { input, dedup: 'A-17', merge, whenCancelled: refund }),
         )
-        const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
+        const scoped = defineJob('order', {
+          input,
+          dedup: { key: 'A-17', scope },
+          keep: { completed: '7d' },
+        })
         await deploy(t, shop, scoped)
         await deployUntilDone(t, shop, scoped)
         expect(shop.log).toEqual(['charge 1', 'ship 1'])
@@ -288,7 +300,11 @@ describe('the deploy that adds a scope', () => {
       async () => {
         await using t = await manualSetup()
         const shop = createShop()
-        const scoped = defineJob('order', { input, dedup: { key: 'A-17', scope } })
+        const scoped = defineJob('order', {
+          input,
+          dedup: { key: 'A-17', scope },
+          keep: { completed: '7d' },
+        })
         for (const order of [1, 2]) {
           await t.mill.enqueue(plain, order)
           await deployUntilDone(t, shop, scoped)
@@ -306,7 +322,11 @@ describe('the deploy that adds a scope', () => {
     await deploy(t, shop, keyless)
     expect(JSON.stringify(await t.mill.jobs.explain(id))).toContain('key: () => undefined')
     await t.mill.enqueue(keyless, 2, { dedup: 'B-4', delay: '2h' })
-    const scoped = defineJob('order', { input, dedup: { key: () => undefined, scope: 'record' } })
+    const scoped = defineJob('order', {
+      input,
+      dedup: { key: () => undefined, scope: 'record' },
+      keep: { completed: '7d' },
+    })
     await deployUntilDone(t, shop, scoped)
     expect(shop.log.toSorted()).toEqual(['charge 1', 'charge 2', 'ship 1', 'ship 2'])
   })

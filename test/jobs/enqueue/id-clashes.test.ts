@@ -9,7 +9,7 @@ import { addJob } from '../add-job/calls.ts'
 const input = typed<number>()
 const key = 'k'
 const invoice = defineJob('invoice', { input })
-const ship = defineJob('ship', { input })
+const ship = defineJob('ship', { input, keep: { completed: '7d' } })
 const CLASH = /a job of kind "invoice" was enqueued with this id.*its own id.*scope: 'record'/
 
 const RULES: readonly (Dedup<number> | undefined)[] = [
@@ -26,7 +26,7 @@ test('an id of another kind is an error under every rule of keys, and nothing is
   const { id } = await t.mill.enqueue(invoice, 1)
   for (const dedup of RULES) {
     await t.sql.query('begin')
-    const kind = defineJob('ship', { input, dedup })
+    const kind = defineJob('ship', { input, dedup, keep: { completed: '7d' } })
     for (const producer of [t.mill, t.mill.in(t.sql)]) {
       await expect(producer.enqueue(kind, 1, { id })).rejects.toThrow(CLASH)
       const bulk = producer.enqueueMany(kind, [1, 2], (n) => (n === 2 ? { id } : {}))

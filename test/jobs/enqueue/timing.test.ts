@@ -37,7 +37,7 @@ const REPLACING: readonly Rule[] = [
 const OTHERS: readonly Rule[] = [
   { dedup: { key, due: 'earlier' } },
   { dedup: { key, due: 'new' } },
-  { dedup: { key, scope: 'record' } },
+  { dedup: { key, scope: 'record' }, keep: { completed: '7d' } },
   { dedup: { key, throttle: '1m' } },
   { dedup: { key, debounce: '1m' } },
   { dedup: key, merge: 'keep' },
@@ -77,7 +77,7 @@ test('the other rules of keys take at, and every rule takes a delay', async () =
 test('add_job needs dedup_due with due_at if it can replace a job', async () => {
   await using t = await setup()
   await publish(t, [
-    defineJob('post', { dedup: key }),
+    defineJob('post', { dedup: key, keep: { completed: '7d' } }),
     defineJob('remind', { dedup: { key, due: 'earlier' } }),
     defineJob('save', { dedup: { key, debounce: '1s' } }),
   ])

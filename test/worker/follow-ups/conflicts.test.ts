@@ -11,7 +11,7 @@ const refund = defineJob('refund', { input: typed<HookInput>() })
 const mail = defineJob('mail', { input, dedup: (text) => text.slice(0, 1) })
 const charge = defineJob('charge', { carry: { isPaid: false }, whenDead: refund })
 const grouped = (dedup: Dedup<string>) =>
-  defineJob('invoice', { input, group: (tenant) => tenant, dedup })
+  defineJob('invoice', { input, group: (tenant) => tenant, dedup, keep: { completed: '7d' } })
 
 const CONFLICTS = [
   {

@@ -23,7 +23,11 @@ const kept = defineJob('kept', {
   merge: 'keep',
 })
 const throttled = defineJob('throttled', { input, dedup: { key, throttle: '1m' } })
-const recorded = defineJob('recorded', { input, dedup: { key, scope: 'record' } })
+const recorded = defineJob('recorded', {
+  input,
+  dedup: { key, scope: 'record' },
+  keep: { completed: '7d' },
+})
 const debounced = defineJob('debounced', { input, dedup: { key, debounce: '1s' } })
 const message = defineOutbox('message', { message: input, key, onDead: 'continue' })
 

@@ -63,6 +63,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     const scoped = defineJob('plain', {
       input: typed<number>(),
       dedup: { key: 'order', scope: 'record' },
+      keep: { completed: '7d' },
     })
     const { id } = await mill.enqueue(unscoped, 1)
     await mill
