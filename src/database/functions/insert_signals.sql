@@ -13,6 +13,8 @@ set jit = off
 set plan_cache_mode = force_generic_plan
 as $body$
 begin
+  -- See send_signal. A statement of its own, so that the next one sees a completion that held the lock.
+  perform pg_advisory_xact_lock_shared(millrace.signal_lock_id(p_kind, id)) from unnest(p_ids) id;
   return query
   with live as materialized (
     select w.job_id

@@ -37,6 +37,8 @@ export async function findSkipped<Run extends LeasedRun>(
 export interface LockWait {
   /** An earlier attempt may have committed. It may also be what holds the lock. */
   isUncertain: boolean
+  /** It has lasted for about a second or more. */
+  readonly isLong: boolean
   /** Resolves when the next attempt is due. Rejects if the caller is out of time, or soon after the signal aborts. */
   next(isOverdue: boolean): Promise<void>
 }
@@ -50,6 +52,9 @@ export function createLockWait(id: string, signal: AbortSignal): LockWait {
   let sinceAbortMs = 0
   const lockWait: LockWait = {
     isUncertain: false,
+    get isLong() {
+      return backoffMs === BACKOFF_MS.max
+    },
     async next(isOverdue) {
       if (isOverdue || sinceAbortMs >= SHUTDOWN_TIMEOUT_MS) {
         throw clientError(

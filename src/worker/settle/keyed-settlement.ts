@@ -10,6 +10,7 @@ import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import { writeFollowUps } from '../follow-ups/write-follow-ups.ts'
 import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
 import { createTransientCheck } from './batch-settler.ts'
+import { assertNoSignal, reopenReceive, SignalConflict } from './final-receive.ts'
 import { restart } from './restart.ts'
 import { settledRuns, settleRun } from './settle-statements.ts'
 import type { SettledRow } from './settle-statements.ts'
@@ -23,8 +24,8 @@ import { reportOutage } from '../../database/connections/outage-log.ts'
  * Settles a run that enqueues jobs with dedup keys or with ids that the handler chose. Such a job may
  * have to merge with another one, or to wait until another transaction commits or rolls back the
  * same key. So the run is settled in a transaction of its own and delays no batch. It waits for a
- * lock for a second at most, and then starts again. Restarts, saved follow-ups and `strict` handles
- * need such a transaction too.
+ * lock for a second at most, and then starts again. Restarts, saved follow-ups, `strict` handles
+ * and completions after an empty `receive` need such a transaction too.
  */
 export interface KeyedSettlementOptions extends Shared<'worker' | 'executor' | 'hintUntil'> {
   readonly lanes: Pick<LanePool, 'run'>
@@ -41,7 +42,7 @@ export interface KeyedSettlementOptions extends Shared<'worker' | 'executor' | '
   readonly onSettled: (rows: readonly SettledRow[]) => void
 }
 
-/** True if the update was applied. Its jobs are enqueued in the same commit. */
+/** True if the update was applied. Its jobs are enqueued in the same commit. Rejects with `SignalConflict` if a signal prevents it. */
 export async function settleKeyed(
   settlement: Settlement,
   options: KeyedSettlementOptions,
@@ -57,6 +58,13 @@ export async function settleKeyed(
   function inTransaction<T>(lane: Lane, work: (runner: Runner) => Promise<T>): Promise<T> {
     const mayWait = mayWriteJobs(settlement) || update.restart !== undefined
     return mayWait ? withLockTimeout(lane, work) : lane.transaction(work)
+  }
+
+  /** After the grace period the job is paused instead, so that another worker waits for the sender. */
+  function skipIfSenderIsOpen(error: unknown): typeof SKIPPED {
+    if (!(error instanceof SignalConflict) || error.hasArrived || signal.aborted) throw error
+    if (lockWait.isLong) options.onLocked?.(settlement.kind, error)
+    return SKIPPED
   }
 
   async function settle(lane: Lane): Promise<boolean | typeof SKIPPED> {
@@ -76,9 +84,13 @@ export async function settleKeyed(
       if (row?.outcome !== update.outcome) return row
       const jobs = (await update.resolveFollowUps?.(runner)) ?? followUps
       if (update.restart !== undefined) children = await restart(runner, settlement, update.restart)
+      if (update.reopens !== undefined)
+        await runner.run(reopenReceive, { id, name: update.reopens })
       await writeFollowUps(jobs, { runner, parent: id, executor, writeJobs })
+      if (update.finalReceive !== undefined)
+        await assertNoSignal(runner, settlement, update.finalReceive.name)
       return row
-    })
+    }).catch(skipIfSenderIsOpen)
     if (settled === undefined || settled === SKIPPED) return settled ?? false
     onSettled([settled])
     emitSettled(executor.events, [{ ...settled, update, ranMs: settlement.ranMs }])

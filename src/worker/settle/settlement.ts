@@ -76,9 +76,10 @@ export function mayWriteJobs({ update, followUps = [] }: Settlement): boolean {
   return followUps.length > 0 || update.resolveFollowUps !== undefined
 }
 
-/** The run completed and enqueues no jobs. */
+/** The run completed, enqueues no jobs, and waits for no sender of a signal. */
 export function isPlain({ update, followUps }: Settlement): boolean {
-  return update.outcome === 'completed' && (followUps === undefined || followUps.length === 0)
+  if (update.outcome !== 'completed' || update.finalReceive !== undefined) return false
+  return followUps === undefined || followUps.length === 0
 }
 
 /**

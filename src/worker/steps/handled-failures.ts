@@ -33,6 +33,11 @@ export class HandledFailures {
     if (!isMarked) this.#unmarked.push(failure)
   }
 
+  /** Whether the handler has called no workflow method after this failure, in any run. */
+  isUnhandled(name: string): boolean {
+    return this.#unmarked.some((failure) => failure.name === name)
+  }
+
   /** Marks all that were received until now. Undefined: nothing has to be awaited. */
   mark(): Promise<void> | undefined {
     if (!this.#unmarked.some(isReceived)) return this.#marking

@@ -233,6 +233,10 @@ export class StepLog {
     return this.#ends
   }
 
+  isLastEnd({ end_order }: StepRow): boolean {
+    return end_order === this.#ends
+  }
+
   /** To be called for each outcome that is recorded. */
   count({ value }: StepRow): void {
     if (value !== null) this.#bytes += byteLength(value)
