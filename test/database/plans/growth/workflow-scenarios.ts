@@ -48,6 +48,17 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await worker.stop()
   },
 
+  async 'a signal after the last receive'({ mill, drained }) {
+    await mill.enqueue(loop, 1)
+    const worker = mill.worker().handle(loop, async (_input, run) => {
+      const event = await run.receive('event', ['next'], { timeout: 0 })
+      if (event === null) await mill.signal(loop, run.id, 'next', 2)
+    })
+    await worker.start()
+    await drained()
+    await worker.stop()
+  },
+
   async 'changes by key'({ mill, recorder, application }) {
     await mill.enqueue(loop, 1)
     await application.query('begin')
