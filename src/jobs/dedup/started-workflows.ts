@@ -13,3 +13,7 @@ export const hasSteps = (row: string): string =>
 /** Also true if the only attempts failed or were interrupted, unless a manual retry has forgotten them. */
 export const hasAttempts = (id: string): string =>
   `(select true from millrace.steps s where s.job_id = ${id} and s.start_order > 0 limit 1) is true`
+
+/** Whether a step has begun. That includes one which a manual retry has forgotten, because it keeps its idempotency key. */
+export const hasBegunStep = (id: string): string =>
+  `(select true from millrace.steps s where s.job_id = ${id} limit 1) is true`

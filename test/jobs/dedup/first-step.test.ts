@@ -2,8 +2,9 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, RateLimited, typed } from '../../../src/index.ts'
 import { testMill } from '../../../src/testing/index.ts'
 import { poolOfFile } from '../../support/file-database.ts'
-import { setup } from '../../support/mill.ts'
+import { manualSetup, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
+import { addJob, publish } from '../add-job/calls.ts'
 
 const SLOW = { tags: ['slow'] }
 const input = typed<number>()
@@ -108,4 +109,68 @@ test('a rerun supersedes a job whose run was lost before it recorded a step', SL
     { for: '1h' },
   )
   expect(await mill.jobs.get(id)).toMatchObject({ supersededBy: newer.id })
+})
+
+const live = defineJob('build', { input, dedup: { key: 'k', scope: 'live' } })
+
+// Like a crash, RateLimited records no failed attempt.
+test('without rerun, every kind of call is kept once the first step has begun', async () => {
+  await using t = await manualSetup()
+  const { mill, sql } = t
+  const caller = defineJob('caller')
+  const inputs: number[] = []
+  const handlers = defineHandlers()
+    .handle(caller, (_input, run) => run.enqueue(live, 6))
+    .handle(live, async (cents, run) => {
+      await run.step('charge', () => {
+        if (inputs.push(cents) === 1) throw new RateLimited('1h')
+      })
+    })
+  const work = () => mill.worker().use(handlers).run({ until: 'idle' })
+  await publish(t, [live])
+  const { id } = await mill.enqueue(live, 1)
+  await work()
+
+  const kept = { id, outcome: 'kept' }
+  expect(await mill.enqueue(live, 2)).toMatchObject(kept)
+  await mill.enqueueMany(live, [3, 3])
+  await addJob(sql, 'build', { payload: 4 })
+  await sql.query('begin')
+  expect(await mill.in(sql).enqueue(live, 5)).toMatchObject(kept)
+  await sql.query('commit')
+  await mill.enqueue(caller)
+  await mill.schedule('builds', { every: '1d', kind: live, input: 7 })
+  await mill.schedules.runNow('builds')
+  await mill.schedules.remove('builds')
+  await work()
+  const merges = await sql.query(`select decision from journal where outcome = 'merged'`)
+  expect(merges.rows).toEqual(Array.from({ length: 7 }, () => ({ decision: 'keep' })))
+
+  t.clock.leap(2 * 3_600_000)
+  await work()
+  expect(inputs).toEqual([1, 1])
+})
+
+test('without rerun, a call replaces the input of a job that failed before any step', async () => {
+  await using mill = await testMill({ database: await poolOfFile(), logger: false })
+  await mill.enqueue(live, 1)
+  const handlers = defineHandlers().handle(live, () => Promise.reject(new Error('invalid')))
+  await mill.drain(handlers, { for: 1 })
+  expect(await mill.enqueue(live, 2)).toMatchObject({ outcome: 'replaced' })
+})
+
+test('a call after cancel_job in the same transaction starts a new workflow', SLOW, async () => {
+  await using t = await manualSetup()
+  await publish(t, [live])
+  const { id } = await t.mill.enqueue(live, 1)
+  const worker = t.mill.worker().handle(live, async (_cents, run) => {
+    await run.step('charge', () => Promise.reject(new RateLimited('1h')))
+  })
+  await worker.run({ until: 'idle' })
+  await t.sql.query('begin')
+  await t.sql.query('select cancel_job($1)', [id])
+  await addJob(t.sql, 'build', { payload: 2 })
+  await t.sql.query('commit')
+  const pending = await Array.fromAsync(t.mill.jobs.list({ state: 'pending' }))
+  expect(pending).toMatchObject([{ input: 2 }])
 })
