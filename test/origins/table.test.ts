@@ -27,8 +27,8 @@ const CELLS = FORMS.flatMap((form) =>
   }),
 )
 
-/** These continue a job, so there is no second one to merge. */
-const SAME_JOB = new Set(['`run.restart`', '`jobs.retry`'])
+/** These continue a job, or ask for a second one, so nothing is merged. */
+const NEVER_MERGED = /^`(run\.restart|jobs\.retry|jobs\.copy)`/
 
 type Cell = (typeof CELLS)[number]
 
@@ -118,7 +118,9 @@ for (const [name, create] of Object.entries(ORIGINS)) {
 
       const context = { mill, sql, url, schema, args: ['-d', url, '-s', schema], warnings }
       const observed: Record<string, string> = {}
-      const cells = CELLS.filter(({ option }) => option.name !== 'merge' || !SAME_JOB.has(name))
+      const cells = CELLS.filter(
+        ({ option }) => option.name !== 'merge' || !NEVER_MERGED.test(name),
+      )
       for (const { title, option, kind } of cells) {
         observed[title] = await observe(create, option, { ...context, kind })
       }

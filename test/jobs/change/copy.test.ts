@@ -22,7 +22,7 @@ const charge = defineJob('charge', {
   dedup: ({ cents }) => String(cents),
 })
 
-test('a copy has the stored options and no dedup key, and names its original', async () => {
+test('a copy has the stored options and dedup key, and names its original', async () => {
   await using t = await setup()
   const { mill } = t
   const { id } = await mill.enqueue(charge, { cents: 5 }, { expires: '2h', delay: '1h' })
@@ -33,7 +33,7 @@ test('a copy has the stored options and no dedup key, and names its original', a
     queue: 'billing',
     priority: 2,
     failureLimit: 3,
-    dedupKey: null,
+    dedupKey: '5',
     input: { cents: 5 },
     waiting: 'due',
     expiresAt: null,

@@ -177,10 +177,10 @@ test.each<[string, object, EnqueueOptions?]>([
   expect(shop.log).toEqual(['charge 1', 'charge 2'])
 })
 
-test('a copy has no key, and runs', async () => {
+test('a copy needs no scope, and runs', async () => {
   await using t = await manualSetup()
   const shop = createShop()
-  await t.mill.jobs.copy((await t.mill.enqueue(plain, 1)).id, { input: 2 })
+  await t.mill.jobs.copy((await t.mill.enqueue(plain, 1)).id, { input: 2, kind: plain })
   await deploy(t, shop, plain)
   expect(shop.log).toEqual(['charge 2'])
 })

@@ -17,7 +17,7 @@ import type { WorkerEnv } from '../../part.ts'
 // Calls without a scope can leave several refused jobs of one key. Once their kind has a scope, the first of them to start is
 // the workflow of that key, and the others are treated as calls with that scope (ADR 44).
 
-/** A copy keeps the options of its original, but has no key. */
+/** A copy without a key may still have the mark of its original. */
 export function isUnscoped({ dedup_key: key, options }: ClaimedRow): boolean {
   return key !== null && storedOption(options, 'lacksScope') === true
 }

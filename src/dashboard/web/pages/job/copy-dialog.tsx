@@ -47,9 +47,9 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       isDisabled={error !== null}
     >
       <p class="dim">
-        It has the options of this job, but no dedup key, and is due now. By default, a copy of an
-        outbox message waits behind the messages of its key. Unless you change the input, it is
-        copied as it is stored.
+        It has the options of this job, is due now, and takes its turn among the jobs of its dedup
+        key. By default, a copy of an outbox message waits behind the messages of its key. Unless
+        you change the input, it is copied as it is stored.
       </p>
       <p>
         A copy is a new job with new idempotency keys. It repeats all the work, including completed
