@@ -1,6 +1,7 @@
 import { encodeOptions, storedFields } from '../../core/job-options.ts'
 import { groupOf } from '../../core/stored-queue.ts'
 import type { Declaration } from '../define/declaration.ts'
+import { hasRerun } from '../define/dedup-options.ts'
 import type { JobRow } from '../inspect/inspect-statements.ts'
 
 // A copy is never merged or dropped, because someone has asked for exactly this job. It only takes its turn among the
@@ -47,9 +48,10 @@ export function withCopyRules(
     isExclusive: _exclusive,
     ...rest
   } = storedFields(options)
+  const mode = declaration?.dedup?.mode
   const isLive =
     original.dedup_key === null
-      ? declaration?.dedup?.mode.type === 'live'
+      ? mode !== undefined && (mode.type === 'live' || hasRerun(mode))
       : storedFields(original.options).isExclusive === true
   return encodeOptions({ ...rest, isExclusive: isLive || undefined })
 }
