@@ -78,6 +78,19 @@ describe('the log of a job', () => {
     })
   })
 
+  test('and the progress of an ended job obey the same rules', async () => {
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(feed)
+    const worker = t.mill.worker().handle(feed, (_input, run) => run.progress(1, 2, 'patient Ada'))
+    await worker.run({ until: 'idle' })
+    const page = await boardOf(t.mill, { access: () => 'view' }).get(`api/jobs/${id}`)
+    expect(page.json).toMatchObject({ job: { state: 'completed', progress: { done: 1 } } })
+    expect(page.text).not.toContain('Ada')
+    const redacted = await boardOf(t.mill, { redact: () => 'hidden' }).get(`api/jobs/${id}`)
+    expect(redacted.json).toMatchObject({ job: { progress: { message: 'hidden' } } })
+    expect(redacted.text).not.toContain('Ada')
+  })
+
   test('is paged in both directions', async () => {
     await using t = await setup()
     const id = await startLogging(

@@ -45,6 +45,7 @@ for (const [how, handler] of Object.entries(HANDLERS)) {
       .start()
     for (const events of [await live, await collect(t.mill.jobs.follow(id))])
       expect(events.slice(-2)).toMatchObject([{ progress: LAST }, { type: 'end', progress: LAST }])
+    expect((await t.mill.jobs.get(id))?.progress).toEqual(LAST)
     // The child has reported no progress, so it has no row.
     expect((await t.sql.query('select job_id from outputs')).rows).toEqual([{ job_id: id }])
   })
@@ -86,4 +87,23 @@ test('a job completes although its last progress is rejected', { tags: ['slow'] 
     .handle(load, (_input, run) => run.progress(1))
     .start()
   expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed', run: 1 })
+})
+
+test('jobs.get has the last progress between runs, until the next report, and after a cancel', async () => {
+  await using t = await manualSetup()
+  const { mill } = t
+  const { id } = await mill.enqueue(load)
+  expect(await mill.jobs.get(id)).not.toHaveProperty('progress')
+  const worker = mill.worker().handle(load, (_input, run) => {
+    run.progress(2, 2, 'done')
+    return run.pause({ for: '1h' })
+  })
+  await worker.run({ until: 'idle' })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', progress: LAST })
+  await mill.jobs.cancel(id)
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', progress: LAST })
+  await mill.jobs.retry(id)
+  await mill.jobs.reschedule(id, { delay: 0 })
+  await mill.claim({ kinds: [load] })
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', progress: LAST })
 })

@@ -63,6 +63,7 @@ export function jobDetails(
     ['crash limit', job.crashLimit],
     ['created', job.createdAt],
     ...stateDetails(job),
+    ['progress', progressText(job.progress ?? null)],
     ['dedup key', job.dedupKey],
     ['trace', job.traceId],
     ['carry', storedText(job.carry)],
@@ -146,7 +147,6 @@ function stateDetails(job: JobRecord): readonly Detail[] {
         ['worker', job.worker],
         ['started', job.startedAt],
         ['lease ends', job.leaseEndsAt],
-        ['progress', progressText(job.progress)],
         ['cancel requested', job.cancelRequestedAt],
         ...errorDetails('last error', job.lastError?.message),
       ]

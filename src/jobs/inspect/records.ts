@@ -14,7 +14,7 @@ import type {
 } from '../define/kind.ts'
 import { decodePolicy } from '../define/policy.ts'
 import { traceIdOf } from '../define/trace-context.ts'
-import type { JobRow } from './inspect-statements.ts'
+import type { FullJobRow, JobRow } from './inspect-statements.ts'
 import type { DeadReason, Progress, Entry, JournalEntry, RunEntry } from '../job.ts'
 import type { JobSummary } from './list/list-options.ts'
 import type { JournalRow } from '../../journal/statements.ts'
@@ -121,7 +121,9 @@ export function dateOf(milliseconds: number | null): Date {
 
 function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
   const { failures: failureLimit, crashes: crashLimit } = decodePolicy(row.options)
+  const progress = progressOf(row)
   return {
+    ...(progress !== null && { progress }),
     id: row.id,
     kind: row.kind,
     ...queueFields(row.queue),
@@ -140,8 +142,18 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
   }
 }
 
-function progressOf(row: JobRow): Progress | null {
-  const { progress_done: done, progress_total: total, progress_message: message } = row
+interface StoredProgress {
+  readonly done: number | null
+  readonly total: number | null
+  readonly message: string | null
+}
+
+/** That of the current run, or else the last one of an earlier run. */
+function progressOf(row: JobRow & Partial<FullJobRow>): Progress | null {
+  const { done, total, message }: StoredProgress =
+    row.progress_done === null && typeof row.last_progress === 'string'
+      ? documentOf<StoredProgress>(row.last_progress)
+      : { done: row.progress_done, total: row.progress_total, message: row.progress_message }
   return done === null ? null : { done, total, ...(message !== null && { message }) }
 }
 
