@@ -157,6 +157,11 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ with $labels.member }}{{ . }}: {{ end }}A hung run blocks the schedule {{ $labels.schedule }}'
+      - alert: MillraceScheduleDropsTimes
+        expr: millrace_findings{rule="schedule-drops-times"}
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}The schedule {{ $labels.schedule }} drops times, because its key has the scope record'
       - alert: MillraceScheduleLate
         expr: millrace_schedule_overdue_seconds > 120
         for: 2m

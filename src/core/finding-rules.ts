@@ -66,6 +66,7 @@ export const RULES = {
   'error-after-transaction': { code: 'runs-fail', subject: 'kind', label: 'Failing', jobs: [] },
   'schedule-late': { code: 'schedule-late', subject: 'schedule', glyph: 'scheduled' },
   'schedule-blocked': { code: 'schedule-late', subject: 'schedule', symptom: 'long-run', label: 'Long run', jobs: ['running'], glyph: 'scheduled' },
+  'schedule-drops-times': { code: 'schedule-late', subject: 'schedule', glyph: 'scheduled' },
   'keys-halted': { code: 'keys-halted', subject: 'outbox', label: 'Keys halted', jobs: ['dead'], glyph: 'paused' },
   'workers-full': { code: 'workers-full', subject: 'queue', symptom: 'wait', label: 'Workers full' },
   'pause-forgotten': { code: 'pause-forgotten', subject: 'queue', label: 'Group stopped', glyph: 'paused' },

@@ -19,6 +19,7 @@ export type RefusalCode =
   | 'missing-result'
   | 'missing-scope'
   | 'missing-settled'
+  | 'record-scope-in-schedule'
   | 'same-id'
   | 'timestamp-as-duration'
   | 'unnamed-follow-up'

@@ -2,11 +2,13 @@ import { checkInteger, checkOptions } from '../core/options.ts'
 import type { RawOptions } from '../core/options.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { checkInstant } from '../core/time/instant.ts'
+import { asRefusal } from '../core/refusal.ts'
 import type { OneOf } from '../core/one-of.ts'
 import { MAX_INT4 } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
 import type { InputOf, JobKind } from '../jobs/define/kind.ts'
+import { usesRecordScope } from '../jobs/define/record-keep.ts'
 import type { StampedOptions } from '../jobs/define/stamped-options.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
 import { replacesDefaultRetry } from '../jobs/define/policy.ts'
@@ -55,8 +57,9 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
     expires?: Duration | undefined
     /**
      * The deduplication key of the jobs, or `{ key, scope, due }`. Default: the kind's settings.
+     * The scope `'record'` is refused, also if it is the kind's, because all times have one key.
      */
-    dedup?: EnqueueDedup | undefined
+    dedup?: Exclude<EnqueueDedup, { scope: 'record' }> | undefined
     /**
      * What to do about fire times that were missed while no worker was running.
      *
@@ -162,8 +165,20 @@ function readMaxJobs(value: unknown): number | null {
 
 function stampedIn(checked: RawOptions): EnqueueOptions {
   if (checked['expires'] instanceof Date) throw expiresDateError(checked['expires'])
+  // Here already, or the error would first ask for a `keep` that cures nothing.
+  if (usesRecordScope(null, checked['dedup'])) throw recordScopeError()
   // Checked when the job is prepared, like the options of `enqueue`.
   return Object.fromEntries(JOB_OPTIONS.map((option) => [option, checked[option]]))
+}
+
+/** Also thrown when the kind itself has that scope. */
+export function recordScopeError(): InvalidOptionError {
+  const rule =
+    "all times of a schedule have one key, so none would get a job while the record of the first is stored. Each time already gets only one job, so the schedule needs no key. If its kind has one, give the schedule dedup: { scope: 'live' }, which drops a time only while a job of the key is unfinished. If no time may be dropped, schedule a kind without a key."
+  return asRefusal(
+    'record-scope-in-schedule',
+    new InvalidOptionError('dedup.scope', 'record', rule),
+  )
 }
 
 /** Also thrown when the kind itself has a date in `expires`. */

@@ -35,6 +35,7 @@ export function facts(
     claimers: createClaimers({ workers, running, completed, aliveAfter: NOW - 2 * MINUTE }),
     runs: [],
     lateSchedules: [],
+    recordSchedules: [],
     haltedKeys: [],
     held: new Set(),
     growing: [],

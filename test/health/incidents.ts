@@ -340,6 +340,22 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     alert: 'ScheduleBlocked',
     page: 'jobs',
   },
+  'schedule-drops-times': {
+    minutes: 0,
+    async cause({ mill, sql }) {
+      await mill.schedule(SCHEDULE, { every: '1d', kind: task, dedup: 'k' })
+      await sql.query(
+        `update schedules set dedup = '{"type":"record"}', merge = 'keep' where schedule = $1`,
+        [SCHEDULE],
+      )
+      await mill.schedules.runNow(SCHEDULE)
+      await mill.drain(works)
+    },
+    cure: ({ mill }) => mill.schedule(SCHEDULE, { every: '1d', kind: task }),
+    shows: 'completed',
+    alert: 'ScheduleDropsTimes',
+    page: 'schedules',
+  },
   'keys-halted': {
     minutes: 0,
     async cause({ mill }) {

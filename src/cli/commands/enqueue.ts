@@ -77,7 +77,7 @@ export function addEnqueueCommand(program: Command): void {
     })
 }
 
-export const SCOPES = ['pending', 'live', 'record'] as const
+const SCOPES = ['pending', 'live', 'record'] as const
 
 type Arguments = readonly [
   kind: string,

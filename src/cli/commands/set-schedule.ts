@@ -17,7 +17,7 @@ import {
   durationOption,
   instantOption,
 } from '../input/values.ts'
-import { enqueueOptions, SCOPES } from './enqueue.ts'
+import { enqueueOptions } from './enqueue.ts'
 import type { EnqueueFlags } from './enqueue.ts'
 
 export function addSetCommand(group: Command): void {
@@ -44,7 +44,10 @@ export function addSetCommand(group: Command): void {
     .option('--timeout <duration>', 'how long a run may take (default: that of the kind)')
     .option('--dedup-key <key>', 'the dedup key of its jobs')
     .addOption(
-      new Option('--dedup-scope <scope>', 'which jobs count as duplicates').choices(SCOPES),
+      new Option('--dedup-scope <scope>', 'which jobs count as duplicates').choices([
+        'pending',
+        'live',
+      ]),
     )
     .action(async (...[name, kind, json, flags, command]: Arguments) => {
       const options = jobOptionsOf(flags)
@@ -94,6 +97,7 @@ type Arguments = readonly [
 ]
 
 interface ScheduleFlags extends EnqueueFlags {
+  readonly dedupScope?: 'pending' | 'live'
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string
@@ -131,7 +135,17 @@ function jobOptionsOf(flags: ScheduleFlags) {
   const { queue, group, cost, priority, retry, timeout, dedup } = enqueueOptions(flags)
   const expires =
     flags.expires === undefined ? undefined : durationOption('--expires', flags.expires)
-  return { queue, group, cost, priority, retry, timeout, dedup, expires }
+  const { dedupKey: key, dedupScope: scope } = flags
+  return {
+    queue,
+    group,
+    cost,
+    priority,
+    retry,
+    timeout,
+    dedup: dedup === undefined ? undefined : { key, scope },
+    expires,
+  }
 }
 
 function catchUpOf(text: string): CatchUp {

@@ -105,6 +105,7 @@ function pagesOf(finding: Finding): Pages {
     'error-after-transaction': [job],
     'schedule-late': [page('schedules')],
     'schedule-blocked': [job, page('schedules')],
+    'schedule-drops-times': [page('schedules')],
     'keys-halted': [page('outboxes')],
     'workers-full': stalled ?? [page('workers'), due],
     'pause-forgotten': [page('queues')],

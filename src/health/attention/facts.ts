@@ -20,6 +20,7 @@ import type {
   KindScheduleRow,
   LaggingConsumerRow,
   LateScheduleRow,
+  RecordScheduleRow,
 } from './facts-statements.ts'
 import { stuckWaits } from './wait-statements.ts'
 import type { StuckWaitRow } from './wait-statements.ts'
@@ -93,6 +94,7 @@ export interface Facts extends RunFacts, StallFacts, CauseFacts {
   readonly commitDelays: readonly CommitDelay[]
   readonly isCoordinatorDown: boolean
   readonly lateSchedules: readonly LateScheduleRow[]
+  readonly recordSchedules: readonly RecordScheduleRow[]
   readonly failedSchedules: readonly FailedScheduleRow[]
   readonly resettingSchedules: readonly ResettingScheduleRow[]
   /** The schedules of kinds that have due jobs and no handler. */
@@ -192,6 +194,9 @@ export async function readFacts(
     commitDelays: await barrier.delays(runner),
     isCoordinatorDown: (await distribution?.isCoordinatorUp()) === false,
     lateSchedules: late,
+    recordSchedules: await runner.run(statements.recordSchedules, {
+      max_rows: MAX_FINDINGS_PER_RULE,
+    }),
     haltedKeys: halted,
     laggingConsumers: trackOffsets(origin, lagging, now),
     ...(await readCauses(runner, {

@@ -18,6 +18,7 @@ const OPTIONAL_READS: ReadonlyMap<string, string> = new Map([
   ['missing_patches', 'the missing patches'],
   ['outlived_locks', 'the locks'],
   ['late_schedules', 'the late schedules'],
+  ['record_schedules', 'the keys of schedules'],
   ['failed_schedules', 'the failed schedules'],
   ['resetting_schedules', 'the failed schedules'],
   ['halted_keys', 'the outboxes'],

@@ -74,6 +74,19 @@ export function unservedSchedules(facts: Facts, all: readonly DueJobs[]): readon
   })
 }
 
+/** Stored schedules with the scope `record`. They still fire, but most of their times get no job. */
+export function recordSchedules({ command, recordSchedules: all }: Facts): readonly Finding[] {
+  return all.map(({ schedule, kind, schedules }) => ({
+    ...ofRule('schedule-drops-times'),
+    level: 'error',
+    subject: schedule,
+    kind,
+    message: `the dedup key of this schedule has the scope 'record', so a time gets no ${kind} job while the record of an earlier one is stored.${schedules === 1 ? '' : ` The same applies to ${formatCount(schedules - 1, 'other schedule')}.`}`,
+    cure: `Register it again without a key, or with dedup: { scope: 'live' }. To see which times got a job: ${command(`jobs list ${flag('--schedule', schedule)}`)}`,
+    since: null,
+  }))
+}
+
 export function failedSchedules({ now, command, failedSchedules: all }: Facts): readonly Finding[] {
   const active = all.filter(({ is_paused: isPaused }) => !isPaused)
   return failuresByKind(active, ({ kind, job_id: job, dead_at: since }, others) => ({

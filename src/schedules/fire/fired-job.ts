@@ -85,6 +85,7 @@ function modeFrom(text: string): DedupMode {
   const backoff = stored['keepBackoff'] === true ? ({ keepBackoff: true } as const) : {}
   const scope = stored['lacksScope'] === true ? ({ lacksScope: true } as const) : {}
   if (type === 'live') return { type, rerun: rerun === true, ...due, ...backoff }
+  // Only releases up to 0.8.0 have stored this scope.
   if (type === 'record') return { type }
   if (type === 'throttle' && typeof windowMs === 'number') return { type, windowMs }
   if (type === 'debounce' && typeof windowMs === 'number') {

@@ -18,6 +18,7 @@ export const QUEUES = ['default', 'mail', 'a "quoted" é'] as const
 const key = (input: Input): string | undefined => input.key
 
 export interface Rule {
+  readonly keep?: StampedOptions['keep']
   readonly dedup?: Dedup<Input>
   readonly merge?:
     | 'keep'

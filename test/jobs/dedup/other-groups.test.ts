@@ -133,9 +133,9 @@ describe.each(Object.entries(MODES))('%s', (name, dedup) => {
     }
   })
 
-  test(
+  test.skipIf(name === 'record')(
     'a schedule whose key another group holds loses no time',
-    slowUnless(name === 'record'),
+    slowUnless(name === 'throttle'),
     async () => {
       await using t = await manualSetup()
       using logged = notices(t.schema)

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest'
-import { defineHandlers, defineJob, GiveUp, InvalidOptionError, typed } from 'millrace'
-import { testMill } from 'millrace/testing'
+import { defineJob, GiveUp, InvalidOptionError, typed } from 'millrace'
 import { untilBlocked } from '../../support/blocked.ts'
-import { poolOfFile } from '../../support/file-database.ts'
 import { gate } from '../../support/gate.ts'
 import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
@@ -181,20 +179,5 @@ test.each(['enqueue', 'enqueueMany'])(
       { id: results[0]?.id, outcome: 'kept' },
     ])
     expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1 })
-  },
-)
-
-test(
-  'in the testing kit a schedule creates no job while the record exists',
-  { tags: ['slow'] },
-  async () => {
-    await using mill = await testMill({ database: await poolOfFile() })
-    const handlers = defineHandlers().handle(ship, () => {})
-    await mill.schedule('ship', { kind: ship, input: A, every: '1m' })
-    const runs = await mill.drain(handlers, { for: '5m' })
-    expect(runs).toHaveLength(1)
-    const kept = { id: runs[0]?.id, outcome: 'kept' }
-    expect(await mill.schedules.runNow('ship')).toMatchObject(kept)
-    expect(await mill.enqueue(ship, A)).toMatchObject(kept)
   },
 )

@@ -220,15 +220,9 @@ test('a schedule stores the rule, and fires with it', async () => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(plain, 1, { dedup: key })
   await t.mill.schedule('move', { every: '1h', kind: plain, input: 2, dedup: MOVE })
-  await t.mill.schedule('once', { every: '1h', kind: plain, input: 3, ...RECORD })
   t.clock.advance(5_000)
   expect(await t.mill.schedules.runNow('move')).toMatchObject({ id, outcome: 'replaced' })
   expect(await dueOf(t, id)).toBe(5)
-  await (await t.mill.claim({ kinds: [plain] }))[0]?.complete()
-  expect(await t.mill.schedules.runNow('once')).toMatchObject({ id, outcome: 'kept' })
-  // A worker that does not know the scope must not replace the input.
-  const { rows } = await t.sql.query("select merge from schedules where schedule = 'once'")
-  expect(rows).toEqual([{ merge: 'keep' }])
 })
 
 test('run.enqueue takes a rule', async () => {

@@ -7,7 +7,7 @@ import {
   RetryIn,
   typed,
 } from 'millrace'
-import type { EnqueueOptions, Run } from 'millrace'
+import type { EnqueueOptions, KeepOptions, Run } from 'millrace'
 import { testMill } from 'millrace/testing'
 import type { Dedup } from '../../../src/jobs/define/dedup-options.ts'
 import type { Merge } from '../../../src/jobs/define/merge-rule.ts'
@@ -24,7 +24,11 @@ const at = new Date(NOON + 86_400_000)
 const FAR = new Date('2100-01-01')
 const BOTH_CURES = /'earlier'.*may run before.*'new'.*moves to/
 
-type Rule = { readonly dedup: Dedup<number>; readonly merge?: Merge<number, undefined> }
+type Rule = {
+  readonly dedup: Dedup<number>
+  readonly merge?: Merge<number, undefined>
+  readonly keep?: KeepOptions
+}
 
 const REPLACING: readonly Rule[] = [
   { dedup: key },
