@@ -38,7 +38,30 @@ const ERROR_AFTER_TRANSACTION: Incident = {
   page: 'jobs',
 }
 
-test.for(Object.entries({ ...INCIDENTS, 'error-after-transaction': ERROR_AFTER_TRANSACTION }))(
+const SCHEDULE_DROPS_TIMES: Incident = {
+  minutes: 0,
+  async cause({ mill, sql }) {
+    await mill.schedule('payout', { every: '1d', kind: task, dedup: 'k' })
+    await sql.query(
+      `update schedules set dedup = '{"type":"record"}', merge = 'keep' where schedule = $1`,
+      ['payout'],
+    )
+    await mill.schedules.runNow('payout')
+    await mill.drain(defineHandlers().handle(task, () => {}))
+  },
+  cure: ({ mill }) => mill.schedule('payout', { every: '1d', kind: task }),
+  shows: 'completed',
+  alert: 'ScheduleDropsTimes',
+  page: 'schedules',
+}
+
+test.for(
+  Object.entries({
+    ...INCIDENTS,
+    'error-after-transaction': ERROR_AFTER_TRANSACTION,
+    'schedule-drops-times': SCHEDULE_DROPS_TIMES,
+  }),
+)(
   '%s is one finding in attention, doctor, the dashboard and Prometheus, its commands work and change no other job, and it clears',
   async ([rule, { minutes, cause, cure, shows, alert, page }]) => {
     await using scene = await openScene(minutes)

@@ -153,6 +153,7 @@ type LocalRule = Exclude<
   | 'blocked-too-long'
   | 'login-refused'
   | 'error-after-transaction'
+  | 'schedule-drops-times'
 >
 /** An incident for each rule. Those that need a cluster are in test/citus. */
 export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
@@ -339,22 +340,6 @@ export const INCIDENTS: Readonly<Record<LocalRule, Incident>> = {
     shows: 'running',
     alert: 'ScheduleBlocked',
     page: 'jobs',
-  },
-  'schedule-drops-times': {
-    minutes: 0,
-    async cause({ mill, sql }) {
-      await mill.schedule(SCHEDULE, { every: '1d', kind: task, dedup: 'k' })
-      await sql.query(
-        `update schedules set dedup = '{"type":"record"}', merge = 'keep' where schedule = $1`,
-        [SCHEDULE],
-      )
-      await mill.schedules.runNow(SCHEDULE)
-      await mill.drain(works)
-    },
-    cure: ({ mill }) => mill.schedule(SCHEDULE, { every: '1d', kind: task }),
-    shows: 'completed',
-    alert: 'ScheduleDropsTimes',
-    page: 'schedules',
   },
   'keys-halted': {
     minutes: 0,

@@ -1,4 +1,4 @@
--- The range leaves jobs_key as the only index with this order.
+-- The range leaves jobs_key as the only index with this order. Only a drain of the test kit sets `isKeyFree` (ADR 89).
 create or replace function millrace.newest_job_of_key(job record) returns text
 language plpgsql stable
 as $body$
@@ -6,6 +6,7 @@ begin
   return (
     select j.id from millrace.jobs j
     where j.kind = job.kind and j.dedup_key between job.dedup_key and job.dedup_key
+      and (j.options::text like '%"isKeyFree":%') is not true
     order by j.dedup_key desc, j.id desc
     limit 1
   );
