@@ -1,11 +1,11 @@
-import { sqlHasOption } from '../../core/job-options.ts'
+import { sqlHasOption, WITH_FREE_KEY } from '../../core/job-options.ts'
 import type { Statement } from '../../database/statement.ts'
 import { unlistedStatement } from '../../database/statement.ts'
 import { isUnneeded, neededBy } from '../../jobs/retention-statements.ts'
 
 /**
  * Frees the dedup keys of the records that `prune_jobs` would delete now. They stay, with their keys, so that the test can
- * read and list them. The mark goes first, because other fields are found by their position at the end of the text.
+ * read and list them.
  */
 export const freeKeys: Statement<Record<string, never>, never> = unlistedStatement(
   'free_keys',
@@ -19,6 +19,6 @@ with due as materialized (
   for no key update of j skip locked
 )
 update millrace.jobs
-set options = ('{"isKeyFree":true' || coalesce(',' || substring(options::text from '".*'), '}'))::json
+set options = ${WITH_FREE_KEY}
 where id = any (array(select id from due))`,
 )
