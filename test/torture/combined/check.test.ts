@@ -67,6 +67,7 @@ const VIOLATIONS: Record<string, Example> = {
     features: 'childGroup=inherited,quota=counts-jobs,limit=group-1,workflow=child',
     facts: [{ what: 'child-started', group: null }],
   },
+  'child-has-no-key': { facts: [{ what: 'child-started', group: null, isMistake: true }] },
   'gather-is-complete': gathered('page 1', 'page 0'),
   'cancel-is-final': { facts: [a.start, a.abort('CancelledError'), again.start] },
   'budget-wait-is-free': {
@@ -86,6 +87,14 @@ const VIOLATIONS: Record<string, Example> = {
   'exactly-once': { features: 'transaction=worker', jobs: [{ run: 2, effects: [1, 2] }] },
   'steps-once': {
     facts: [a.start, a.did({ what: 'step-recorded', item: 0 }), again.start, ...again.work],
+  },
+  'signal-is-read': {
+    facts: [
+      a.start,
+      a.did({ what: 'ending', notes: [] }),
+      { what: 'signalled', job: 'a', note: 1, applied: 1 },
+    ],
+    jobs: [{}],
   },
   'carry-resumes': { facts: [a.start, a.did({ what: 'checkpointed', item: 2 }), again.start] },
   'carry-skips-nothing': { ...healthy, features: 'followUps=per-item' },
@@ -110,6 +119,10 @@ const VIOLATIONS: Record<string, Example> = {
     features: 'dedup=merge',
     facts: [{ ...a.call, revision: 2, outcome: 'merged' }, ...healthy.facts],
     jobs: [{}],
+  },
+  'live-keeps-input': {
+    features: 'dedup=live,workflow=steps',
+    facts: [a.start, ...a.work, { ...again.start, revisions: [2] }],
   },
   'no-input-copied': { facts: [a.call, b.call, { ...again.start, revisions: [2] }] },
   'input-id-follows-input': {
@@ -344,6 +357,14 @@ test('after-grace forbids an early abort, and a new step during the shutdown', (
       'deploy-is-no-failure',
     )
   }
+})
+
+test('a debounced workflow starts beside the earlier one only with the scope pending', () => {
+  const facts = [a.start, a.end, b.start, b.end, again.start]
+  const rulesWith = (scope: string) =>
+    violatedRules({ features: `workflow=sleep,dedup=debounce,debounceScope=${scope}`, facts })
+  expect(rulesWith('live')).toContain('live-is-exclusive')
+  expect(rulesWith('pending')).not.toContain('live-is-exclusive')
 })
 
 test('no message overtakes an invalid one', () => {

@@ -48,8 +48,8 @@ export const DIMENSIONS = {
   origin: ['call', 'bulk', 'sql', 'declared', 'copy', 'follow-up'],
   /** A job that the schema rejects comes before all others, or follows the first on its key. See `invalid-input.ts`. */
   input: ['valid', 'invalid-ahead', 'invalid-behind'],
-  /** A method of `run` or a call on the client refuses another job, which waits through the event. See `refusals.ts`. */
-  refusal: ['none', 'run', 'client'],
+  /** A method of `run`, a call on the client or a keyed child refuses another job, which waits through the event. See `refusals.ts`. */
+  refusal: ['none', 'run', 'client', 'child'],
   /** Whether the operator cancels the refused job, and undoes that. */
   undo: ['none', 'set'],
   /** How a deploy changes the kind after its first jobs were enqueued. See `old-release.ts`. */
@@ -70,6 +70,8 @@ export const DIMENSIONS = {
     'keeping-rerun',
     'record',
   ],
+  /** Only a workflow names `pending`. `live` includes `rerun`. */
+  debounceScope: ['pending', 'live'],
   keepBackoff: ['none', 'set'],
   /** With `limit=tenant`, the calls of a key then come from several groups. */
   acrossGroups: ['none', 'set'],
@@ -107,6 +109,10 @@ export const DIMENSIONS = {
   output: ['none', 'set', 'own'],
   /** Whether a call in the parent's queue passes the parent's group, no `group`, or `group: null`. */
   childGroup: ['passed', 'inherited', 'null'],
+  /** All children of the trial would have the same dedup key, so their calls pass `dedup: null`. */
+  childKey: ['none', 'set'],
+  /** Whether a workflow returns after an empty `receive`, while signals race with it. See `signals.ts`. */
+  ending: ['return', 'receive'],
   transaction: ['none', 'worker', 'library'],
   hook: ['none', 'set'],
   /** Set on the kind, or passed to `handle`. */
@@ -194,6 +200,8 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   // A wait after a follow-up is refused.
   [{ followUps: ['per-attempt'] }, { workflow: ['none', 'steps'] }],
   [except('output', 'none'), { handler: ['single', 'batch'] }],
+  [{ ending: ['receive'] }, { ...except('workflow', 'none'), followUps: NONE }],
+  [{ childKey: ['set'] }, except('workflow', 'none', 'steps', 'sleep', 'signals')],
   [{ output: ['own'] }, except('workflow', 'none')],
   [except('steps', 'plain'), except('workflow', 'none')],
   [
@@ -238,9 +246,12 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
   // Only the application's code can call a merge function.
   [{ dedup: ['merge', 'merging-rerun'] }, { origin: ['call', 'bulk'] }],
   [{ keepBackoff: ['set'] }, { dedup: ['replace', 'merge', 'live', 'rerun', 'merging-rerun'] }],
+  [{ debounceScope: ['live'] }, { dedup: ['debounce'] }],
   [{ acrossGroups: ['set'] }, except('dedup', 'none')],
-  // A copy has no key, and a follow-up does not report what it merged with.
-  [{ origin: ['copy', 'follow-up'] }, { dedup: NONE, enqueue: ['direct'], event: BASIC_EVENTS }],
+  [{ origin: ['copy', 'follow-up'] }, { enqueue: ['direct'], event: BASIC_EVENTS }],
+  // A copy keeps its key, but never merges. A follow-up does not report what it merged with.
+  [{ origin: ['copy'] }, { dedup: ['none', 'replace', 'rerun', 'record'] }],
+  [{ origin: ['follow-up'] }, { dedup: NONE }],
   // These start workers, which would recover the leases that claims must recover.
   [{ handler: ['claim'] }, { change: NONE, ...except('origin', 'follow-up') }],
   [{ change: ['adds-limit', 'tightens-limit'] }, except('limit', 'none', 'group', 'cap-1')],
@@ -259,6 +270,7 @@ export const CONSTRAINTS: readonly (readonly [Values, Values])[] = [
     },
   ],
   [{ refusal: ['run'] }, { handler: ['single', 'batch'] }],
+  [{ refusal: ['child'] }, { childKey: ['set'] }],
   [{ undo: ['set'] }, except('refusal', 'none')],
   // These are slow, so they meet only the features that they depend on.
   [
@@ -352,6 +364,9 @@ export const PINNED: readonly string[] = [
   'quota=counts-jobs,limit=group-1|queue-1,workflow=sleep|child,event=error',
   'dedup=merging-rerun,limit=tenant|cost,origin=call|bulk,acrossGroups=set',
   'event=error,dedup=replace|rerun,limit=tenant,origin=call|sql,acrossGroups=none|set',
+  'dedup=debounce,debounceScope=live,workflow=sleep,hit=first,origin=call|sql',
+  'workflow=steps,ending=receive,dedup=live',
+  'event=error|kill,hit=first,calls=after,dedup=live,workflow=steps',
   'refusal=run,dedup=debounce,origin=call|sql',
   'refusal=client,handler=batch,retry=failures|one-failure',
   'refusal=client,handler=outbox,undo=set,event=deploy',

@@ -4,10 +4,11 @@ import type { CallOptions, Worker } from 'millrace'
 import type { Attempt } from './attempt.ts'
 import { child, GATHERED } from './kinds.ts'
 import type { SharedLog } from './log.ts'
+import { childKeyOf } from './refusals.ts'
 
 export function handleChildren(worker: Worker, log: SharedLog): void {
-  worker.handle(child, async ({ trial, fails, emits, gathered }, run) => {
-    log.of(trial).emit({ what: 'child-started', group: run.group ?? null })
+  worker.handle(child, async ({ trial, fails, emits, gathered, isMistake }, run) => {
+    log.of(trial).emit({ what: 'child-started', group: run.group ?? null, isMistake })
     // The first child ends last, so neither the order of the endings nor an early failure can pass.
     if (gathered?.index === 0) await pause(200)
     if (gathered !== undefined) log.of(trial).emit({ what: 'child-ending', ...gathered })
@@ -26,6 +27,7 @@ export async function gatherChildren(attempt: Attempt, options: CallOptions): Pr
     fails: index === 1 && trial.workflow !== 'gathered-children',
     emits: index === 0 && trial.output !== 'none',
     gathered: { parent: id, index },
+    ...childKeyOf(attempt).keyed,
   }))
   async function read<T>(items: AsyncIterable<T>, textOf: (item: T) => string): Promise<void> {
     const values = await run?.step('read', async () => {

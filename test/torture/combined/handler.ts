@@ -24,8 +24,8 @@ import {
 import type { TrialKind } from './kinds.ts'
 import { applyPatch, requestPatch } from './patches.ts'
 import { checkReceipts } from './receipts.ts'
-import { provokeRefusal } from './refusals.ts'
-import { receiveVotes } from './signals.ts'
+import { childKeyOf, provokeRefusal } from './refusals.ts'
+import { receiveNotes, receiveVotes } from './signals.ts'
 
 export const EFFECTS_TABLE = 'create table effects (job text, run int, position serial)'
 
@@ -90,6 +90,7 @@ async function workThroughItems(attempt: Attempt): Promise<Outcome> {
     advance(attempt, item)
     if (trial.carry === 'checkpoint' && item < LAST_ITEM) await checkpoint(attempt, item + 1)
   }
+  if (trial.ending === 'receive') await receiveNotes(attempt)
   return 'done'
 }
 
@@ -263,12 +264,21 @@ async function withLock(attempt: Attempt, fn: Hit): Promise<void> {
 async function waitInWorkflow(attempt: Attempt): Promise<void> {
   const { trial, run, input, emit } = attempt
   if (run === undefined || trial.workflow === 'none' || trial.workflow === 'steps') return
-  const inputOf = (fails: boolean) => ({ trial: trial.name, fails, emits: trial.output !== 'none' })
+  const { keyed, ...keyOption } = childKeyOf(attempt)
+  const inputOf = (fails: boolean) => ({
+    trial: trial.name,
+    fails,
+    emits: trial.output !== 'none',
+    ...keyed,
+  })
   // The children compete for the slot that their parent keeps.
   const group = { passed: groupOf(trial, input), inherited: undefined, null: null }[
     trial.childGroup
   ]
-  const options = trial.quota === 'counts-jobs' ? { queue: trial.name, group } : {}
+  const options = {
+    ...keyOption,
+    ...(trial.quota === 'counts-jobs' && { queue: trial.name, group }),
+  }
   emit({ what: 'waiting' })
   if (trial.workflow === 'sleep') await run.sleep('sleep', 200)
   else if (trial.workflow === 'signals') await receiveVotes(run)

@@ -34,6 +34,9 @@ interface ChildInput {
   readonly trial: string
   readonly fails: boolean
   readonly emits: boolean
+  readonly key?: string | undefined
+  /** Its call lacks `dedup: null`. */
+  readonly isMistake?: boolean
   readonly gathered?: { readonly parent: string; readonly index: number }
 }
 
@@ -49,7 +52,7 @@ type Kind<In, State = undefined, Result = unknown, Output = unknown> = JobKind<{
   carry: State
   result: Result
   output?: Schema<Output, Output>
-  signals?: { vote: Schema<number, number> }
+  signals?: { vote: Schema<number, number>; note: Schema<number, number> }
 }>
 
 /** Its result is the number of the run that returned it. */
@@ -98,6 +101,8 @@ export const child: Kind<ChildInput> = defineJob('child', {
   result: typed<unknown>(),
   output: typed<Chunk>(),
   emitTo: 'parent',
+  dedup: { key: (input) => input.key, scope: 'record' },
+  keep: { completed: '1d' },
   lease: LEASE_MS,
 })
 /** Completes as soon as it gets a connection for a transaction, which it awaits under this lock. */
@@ -105,6 +110,8 @@ export const emptyTransaction: Kind<{ lock?: string }> = defineJob('empty-transa
   input: typed<{ lock?: string }>(),
   lease: LEASE_MS,
 })
+
+const SIGNALS = { vote: typed<number>(), note: typed<number>() }
 
 const key = (input: Input): string => input.key
 
@@ -125,7 +132,7 @@ const DEDUP = {
   rerun: { dedup: { key, scope: 'live', rerun: true } },
   'merging-rerun': { dedup: { key, scope: 'live', rerun: true }, merge },
   'keeping-rerun': { dedup: { key, scope: 'live', rerun: true }, merge: 'keep' },
-  record: { dedup: { key, scope: 'record' } },
+  record: { dedup: { key, scope: 'record' }, keep: { completed: '1d' } },
 } as const
 
 function dedupWithBackoff({ dedup }: Trial) {
@@ -134,8 +141,10 @@ function dedupWithBackoff({ dedup }: Trial) {
     : { key, keepBackoff: true, scope: 'live' as const, rerun: dedup !== 'live' }
 }
 
-/** Other handlers keep a key alone, which a workflow must not have. */
-function scopeOfWorkflow({ workflow, dedup, keepBackoff }: Trial) {
+/** A workflow must name a scope. Other handlers keep a key alone, unless they wait as a live debounce. */
+function namedScope({ workflow, dedup, debounceScope, keepBackoff }: Trial) {
+  if (debounceScope === 'live')
+    return { dedup: { ...DEDUP.debounce.dedup, scope: 'live', rerun: true } } as const
   if (workflow === 'none') return {}
   if (dedup === 'debounce') return { dedup: { ...DEDUP.debounce.dedup, scope: 'pending' } } as const
   if (!['replace', 'keep', 'merge'].includes(dedup)) return {}
@@ -155,7 +164,7 @@ function tenantFunction({ dedup, acrossGroups }: Trial): (input: Input) => strin
 function dedupAcrossGroups(trial: Trial) {
   const { dedup = key }: { dedup?: Dedup<Input> } = {
     ...(trial.keepBackoff === 'set' ? { dedup: dedupWithBackoff(trial) } : DEDUP[trial.dedup]),
-    ...scopeOfWorkflow(trial),
+    ...namedScope(trial),
   }
   return { ...(typeof dedup === 'object' ? dedup : { key: dedup }), acrossGroups: true }
 }
@@ -227,10 +236,10 @@ export function kindOf(trial: Trial): TrialKind {
     ...sharedOptions(trial),
     ...DEDUP[trial.dedup],
     ...(trial.keepBackoff === 'set' && { dedup: dedupWithBackoff(trial) }),
-    ...scopeOfWorkflow(trial),
+    ...namedScope(trial),
     ...(trial.acrossGroups === 'set' && { dedup: dedupAcrossGroups(trial) }),
     ...(trial.output !== 'none' && { output: typed<Chunk>() }),
-    ...(trial.workflow === 'signals' && { signals: { vote: typed<number>() } }),
+    ...((trial.workflow === 'signals' || trial.ending === 'receive') && { signals: SIGNALS }),
     ...(trial.steps === 'checked' && { calls: { onMismatch: 'fail' } as const }),
     ...(trial.hook === 'set' && { whenDead: hook, whenCancelled: hook }),
     ...(trial.timeout === 'set' && {
@@ -274,6 +283,11 @@ export function transactionItem(trial: Combination): number {
 /** The first item that a restart or a retry with `from` repeats. */
 export function firstRepeatedItem(trial: Combination): number {
   return trial.event === 'retry-from' ? Math.min(1, eventItem(trial)) : 0
+}
+
+/** Whether a job waits until the earlier job of its key has ended. */
+export function isLive({ dedup, debounceScope }: Combination): boolean {
+  return dedup === 'live' || dedup.endsWith('rerun') || debounceScope === 'live'
 }
 
 export function gathers({ workflow }: Combination): boolean {

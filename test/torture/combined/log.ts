@@ -31,6 +31,8 @@ export type RunFact =
   | { readonly what: 'failing' | 'giving-up' | 'limited' | 'pausing'; readonly item: number }
   /** The names of what the circuit breaker threw, for each request. */
   | { readonly what: 'provider-down'; readonly item: number; readonly errors: readonly string[] }
+  /** A `receive` has found nothing after these notes, so the handler is about to return. */
+  | { readonly what: 'ending'; readonly notes: readonly number[] }
   | { readonly what: 'gathered'; readonly values: readonly string[] }
   | { readonly what: 'threw' | 'aborted'; readonly error: string; readonly message?: string }
   | { readonly what: 'locked' | 'unlocking'; readonly token: number }
@@ -75,7 +77,17 @@ export type OperatorFact =
   /** The new release has replaced the old one. */
   | { readonly what: 'deployed' }
   | { readonly what: 'process-hit'; readonly target: string }
-  | { readonly what: 'child-started'; readonly group: string | null }
+  | {
+      readonly what: 'signalled'
+      readonly job: string
+      readonly note: number
+      readonly applied: number
+    }
+  | {
+      readonly what: 'child-started'
+      readonly group: string | null
+      readonly isMistake?: boolean | undefined
+    }
   | { readonly what: 'child-ending'; readonly parent: string; readonly index: number }
   | { readonly what: 'children-retried'; readonly skipped: number }
   | {

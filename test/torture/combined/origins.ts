@@ -74,7 +74,9 @@ export const ORIGINS: Readonly<Record<Combination['origin'], Origin>> = {
   },
 
   async copy({ trial, mill }, input) {
-    const other = { key: 'original', revisions: [99] }
+    // Originals with the same dedup key would merge.
+    const key = trial.dedup === 'none' ? 'original' : createId(Date.now())
+    const other = { key, revisions: [99] }
     const original = await mill.enqueue(kindOf(trial), other, { delay: '1d' })
     const { id } = await mill.jobs.copy(original.id, { input, kind: kindOf(trial) })
     await mill.jobs.cancel(original.id)

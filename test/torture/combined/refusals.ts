@@ -9,13 +9,30 @@ const REFUSED = 'refused'
 const TIMESTAMP = Date.UTC(2030, 0, 1)
 const POLL_MS = 200
 
-/** The handler passes a timestamp as a duration. Its code is corrected when the operator continues the job. */
+/** The code is corrected when the operator continues the job. */
+function hasMistake({ input, log }: Attempt): boolean {
+  return input.key === REFUSED && input.revisions.includes(1) && !log.has('continuing')
+}
+
+/** What a call adds to the input of each child, and its option `dedup`. With the mistake, it omits that option. */
+export function childKeyOf(attempt: Attempt): {
+  keyed?: { key: string; isMistake?: true }
+  dedup?: null
+} {
+  const { childKey, refusal, name: key } = attempt.trial
+  if (childKey === 'none') return {}
+  if (refusal === 'child' && hasMistake(attempt)) return { keyed: { key, isMistake: true } }
+  return { keyed: { key }, dedup: null }
+}
+
+/** The handler passes a timestamp as a duration, or is about to call a keyed child. */
 export async function provokeRefusal(attempt: Attempt): Promise<void> {
-  const { trial, input, log, run, mill, emit } = attempt
-  if (input.key !== REFUSED || !input.revisions.includes(1) || log.has('continuing')) return
+  const { trial, run, mill, emit } = attempt
+  if (!hasMistake(attempt)) return
   emit({ what: 'refusing' })
   if (trial.refusal === 'run') run?.pause({ for: TIMESTAMP })
-  else await (await mill).enqueue(emptyTransaction, {}, { delay: TIMESTAMP })
+  else if (trial.refusal === 'client')
+    await (await mill).enqueue(emptyTransaction, {}, { delay: TIMESTAMP })
 }
 
 /** Enqueues the job beside a good one, waits for its refusal, and makes the calls that must not continue it. */

@@ -13,7 +13,7 @@ import type { Operator } from './operator.ts'
 import { readOutput } from './reader.ts'
 import { addRefusedJob, continueRefusedJobs } from './refusals.ts'
 import { runSideWork } from './side-work.ts'
-import { sendVotes } from './signals.ts'
+import { sendNotes, sendVotes } from './signals.ts'
 
 /** Enqueues the jobs of a trial around its event, and returns what the API says about them. */
 export async function runTrial(
@@ -27,6 +27,7 @@ export async function runTrial(
     driving,
     skipHaltedKeys(operator, driving),
     sendVotes(operator, driving),
+    sendNotes(operator, driving),
     runSideWork(operator),
   ]).catch((error: unknown) => {
     errors.push(signal.aborted ? 'the trial stalled' : `a call threw ${String(error)}`)

@@ -61,6 +61,20 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
     }
   },
 
+  *'signal-is-read'(history) {
+    for (const job of history.jobs) {
+      const final = finalRun(history, job)
+      if (final === undefined) continue
+      // The last run replays every `receive` of the job.
+      const read = only(final.facts, 'ending')[0]?.notes ?? []
+      for (const { job: id, note, applied } of only(history.facts, 'signalled')) {
+        const { length } = read.filter((each) => each === note)
+        if (id === job.id && length !== applied)
+          yield `${id} read note ${note} ${length} times, and its call reported applied: ${applied}`
+      }
+    }
+  },
+
   *'carry-resumes'(history) {
     const { runs, jobs } = history
     for (const [first, second] of successiveRuns(runs)) {

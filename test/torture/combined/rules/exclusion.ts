@@ -13,6 +13,7 @@ import {
   concurrencyOf,
   GRACE_MS,
   groupOf,
+  isLive,
   LEASE_MS,
   mayRepeat,
   RATE_INTERVAL_MS,
@@ -57,7 +58,7 @@ export const EXCLUSION_RULES: Readonly<Record<string, Rule>> = {
   },
 
   *'live-is-exclusive'(history) {
-    if (!['live', 'rerun', 'merging-rerun', 'keeping-rerun'].includes(history.trial.dedup)) return
+    if (!isLive(history.trial)) return
     for (const [first, second] of pairsOf(history.runs)) {
       if (first.key !== second.key || isCancelling(history, first, second)) continue
       if (first.job === second.job || first.isLost || second.isLost) continue

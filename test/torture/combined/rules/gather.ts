@@ -1,4 +1,4 @@
-import { has, isBefore, isCrash } from '../history.ts'
+import { has, isBefore, isCrash, skipsDiscarded } from '../history.ts'
 import type { Rule } from '../history.ts'
 import { GATHERED, gathers, GROUP } from '../kinds.ts'
 import { only } from '../log.ts'
@@ -9,13 +9,25 @@ const EXPECTED: Readonly<Record<string, string>> = {
   'caught-children': 'an error',
 }
 
-/** The group of children, and what `run.gather` and a throwing `run.callMany` give their handler. */
+/** The group and key of children, and what `run.gather` and a throwing `run.callMany` give their handler. */
 export const GATHER_RULES: Readonly<Record<string, Rule>> = {
   *'child-inherits-group'({ trial, facts }) {
     if (trial.childGroup === 'passed') return
     const expected = trial.childGroup === 'inherited' ? GROUP : null
     for (const { group } of only(facts, 'child-started'))
       if (group !== expected) yield `a child ran in the group ${group}`
+  },
+
+  *'child-has-no-key'(history) {
+    const { trial, facts, jobs, children } = history
+    if (only(facts, 'child-started').some(({ isMistake }) => isMistake))
+      yield 'a child started, although its call lacked dedup: null'
+    if (trial.childKey === 'none') return
+    for (const { id, state } of jobs) {
+      if (state !== 'completed' || skipsDiscarded(history, id, 2)) continue
+      if (!children.some(({ parent }) => parent === id))
+        yield `${id} shared the child of another job`
+    }
   },
 
   *'gather-is-complete'({ trial, facts, runs, children }) {

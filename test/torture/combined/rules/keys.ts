@@ -13,7 +13,7 @@ import {
   runsOf,
 } from '../history.ts'
 import type { History, ObservedJob, Rule } from '../history.ts'
-import { BACKOFF_MS, isRetriedById, PROVIDER_ERROR } from '../kinds.ts'
+import { BACKOFF_MS, isLive, isRetriedById, PROVIDER_ERROR } from '../kinds.ts'
 import { only } from '../log.ts'
 
 export const REPLACING: ReadonlySet<string> = new Set(['replace', 'debounce', 'live', 'rerun'])
@@ -22,7 +22,7 @@ export const REPLACING: ReadonlySet<string> = new Set(['replace', 'debounce', 'l
 export const KEY_RULES: Readonly<Record<string, Rule>> = {
   *'newest-input-wins'(history) {
     const { trial, runs } = history
-    if (!REPLACING.has(trial.dedup)) return
+    if (!REPLACING.has(trial.dedup) || trial.origin === 'copy') return
     for (const [newer, older] of pairsOf(runs)) {
       if (newer.key !== older.key || older.revision >= newer.revision) continue
       // A step may be recorded even if its handler never learns of it.
@@ -39,13 +39,14 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
     const { trial, facts, jobs } = history
     const calls = only(facts, 'enqueued')
     const isReplacing = REPLACING.has(trial.dedup)
+    const isRerun = trial.dedup === 'rerun' || trial.debounceScope === 'live'
     for (const call of calls) {
       const job = jobs.find(({ id }) => id === call.job)
       const name = `revision ${call.revision} of ${call.key}`
       if (job === undefined) continue
       if (call.outcome === 'kept' || call.outcome === 'kept-or-replaced') {
-        const isLive = !isBefore(only(facts, 'drained')[0], call)
-        const keeping = ['record', 'throttle', ...(isLive ? ['keep', 'live', 'keeping-rerun'] : [])]
+        const isOpen = !isBefore(only(facts, 'drained')[0], call)
+        const keeping = ['record', 'throttle', ...(isOpen ? ['keep', 'live', 'keeping-rerun'] : [])]
         if (!keeping.includes(trial.dedup)) yield `${name} was dropped as a duplicate`
         const resumed = runsOf(history, job.id).find(({ start }) => start.at > call.since)
         if (trial.dedup === 'keeping-rerun' && (resumed?.start.item ?? 0) > 0)
@@ -65,9 +66,18 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
         yield `${name} was superseded by a job without a newer input`
       if (runsOf(history, job.id).some((run) => has(run, 'step-recorded'))) {
         yield `the started workflow ${job.id} was superseded`
-      } else if (trial.dedup === 'rerun' && endedInStep(history, job)) {
+      } else if (isRerun && endedInStep(history, job)) {
         yield `${job.id} was superseded by a rerun, although its first step had begun`
       }
+    }
+  },
+
+  *'live-keeps-input'({ trial, runs }) {
+    if (trial.dedup !== 'live' || trial.workflow === 'none') return
+    for (const [first, second] of pairsOf(runs)) {
+      if (first.job !== second.job || first.revision === second.revision) continue
+      if (has(first, 'working'))
+        yield `${second.name} has a new input, although its first step had begun`
     }
   },
 
@@ -116,6 +126,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
 
   *'duplicates-merge'(history) {
     const { trial, facts, jobs, runs } = history
+    if (trial.origin === 'copy') return
     const calls = only(facts, 'enqueued')
     for (const [first, second] of pairsOf(calls)) {
       if (first.key !== second.key || first.job === second.job) continue
@@ -133,9 +144,7 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
           isBefore(second, only(run.facts, 'exposed')[0]) &&
           !isBefore(only(run.facts, 'aborted')[0], second),
       )
-      const isSerial =
-        ['live', 'rerun', 'merging-rerun', 'keeping-rerun'].includes(trial.dedup) ||
-        ['group-1', 'queue-1'].includes(trial.limit)
+      const isSerial = isLive(trial) || ['group-1', 'queue-1'].includes(trial.limit)
       const mustMerge =
         trial.dedup === 'record' ||
         (trial.dedup === 'throttle' && isThrottled && !has(history, 'retrying')) ||

@@ -78,7 +78,7 @@ export const OUTCOME_RULES: Readonly<Record<string, Rule>> = {
       // A workflow is replayed after a wait, and to receive the failure of a step that timed out.
       const isReplay =
         previous.entry?.outcome === 'paused'
-          ? has(previous, 'waiting')
+          ? has(previous, 'waiting', 'ending')
           : wasAborted(previous, 'RunTimeoutError')
       const done = new Set(only(previous.facts, 'working').map(({ item }) => item))
       const repeats = only(run.facts, 'working').some(

@@ -31,5 +31,5 @@ export const REFUSAL_RULES: Readonly<Record<string, Rule>> = {
 
 /** The run has the error of `provokeRefusal`, as a refusal or as a failure. */
 export function endedWithMistake({ entry }: ObservedRun): boolean {
-  return entry?.error?.includes('it is a timestamp') === true
+  return /it is a timestamp|dedup: null/.test(entry?.error ?? '')
 }
