@@ -200,18 +200,20 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    title: 'each signal is credited once',
-    at: ['docs/guide/signals-and-children.md', '.handle(account'],
+    title: 'each message is answered once, and the idle chat is closed',
+    at: ['docs/guide/signals-and-children.md', '.handle(chat'],
     async run(mill, load) {
-      const credit = fakeService('credit')
-      const code = load({ credit })
-      const { id } = await mill.enqueue(code.get('account'), { points: 0 })
-      await mill.signal(code.get<Workflow>('account'), id, 'earn', 50)
-      await mill.signal(code.get<Workflow>('account'), id, 'earn', 50)
-      await mill.signal(code.get<Workflow>('account'), id, 'close', undefined)
+      const [answer, close] = [fakeService('answer'), fakeService('close')]
+      const code = load({ answer, close })
+      const { id } = await mill.enqueue(code.get('chat'), { room: 'A' })
+      for (const text of ['hi', 'hi'])
+        await mill.signal(code.get<Workflow>('chat'), id, 'message', text)
       await finish(mill, code.handlers())
-      expect(credit.applied).toEqual([50, 50])
-      expect(await mill.jobs.get(id)).toMatchObject({ input: { points: 100 } })
+      expect(answer.applied).toEqual([
+        { room: 'A', text: 'hi' },
+        { room: 'A', text: 'hi' },
+      ])
+      expect(close.applied).toEqual(['A'])
     },
   },
   {

@@ -121,21 +121,23 @@ export const WORKFLOW_SCENARIOS: readonly OutageScenario[] = [
     },
   },
   {
-    title: 'a repeated signal is credited once',
-    at: [SIGNALS, '.handle(account'],
+    title: 'each message of a chat is answered once, in order',
+    at: [SIGNALS, '.handle(chat'],
     async run({ mill, provider, play }, load) {
-      const credit = provider.service<number>()
-      const code = load({ credit })
-      const accounts = createWorkflows(mill, code.get('account'))
+      const answer = provider.service<{ room: string; text: string }>()
+      const sql = { begin: (work: () => unknown) => work() }
+      const code = load({ answer, close: provider.service(), sql, mill: { in: () => mill } })
+      const post = code.get<(room: string, text: string) => Promise<void>>('post')
       await play({
         handlers: code.handlers(),
-        start: (subject) => accounts.start(subject, { points: 0 }),
-        repeat: (subject, round) =>
-          round < LAST_ROUND
-            ? accounts.signal(subject, 'earn', SUBJECTS.indexOf(subject))
-            : accounts.signal(subject, 'close'),
+        start: (room) => post(room, '0'),
+        repeat: (room, round) => post(room, String(round)),
       })
-      assertOnceEach(credit.applied.map((points) => SUBJECTS[points]))
+      const sent = Array.from({ length: LAST_ROUND + 1 }, (_, round) => String(round))
+      for (const subject of SUBJECTS) {
+        const answered = answer.applied.filter(({ room }) => room === subject)
+        expect(answered.map(({ text }) => text)).toEqual(sent)
+      }
     },
   },
   {
