@@ -1,7 +1,7 @@
 -- For different keys with scope `record`, after `lock_keys`. It inserts the jobs whose keys have no row in `jobs`,
 -- and returns the newest job of each other key. That row stays while a job moves between the other tables, so claims
 -- and settlements do not matter. A repeated id returns its own job. The range on the key leaves `jobs_key` as the only
--- index with this order: with `=`, the planner may walk the primary key. Only a drain of the test kit sets `isKeyFree` (ADR 89).
+-- index with this order: with `=`, the planner may walk the primary key. Only a drain of the test kit sets `isKeyFree` (ADR 88).
 --
 -- Under REPEATABLE READ the snapshot may be older than the lock, and miss a job. So each new job also writes the row
 -- of its key in `throttles`. An upsert that conflicts with a row which its snapshot cannot see fails with a

@@ -1,4 +1,4 @@
--- The range leaves jobs_key as the only index with this order. Only a drain of the test kit sets `isKeyFree` (ADR 89).
+-- The range leaves jobs_key as the only index with this order. Only a drain of the test kit sets `isKeyFree` (ADR 88).
 create or replace function millrace.newest_job_of_key(job record) returns text
 language plpgsql stable
 as $body$

@@ -317,7 +317,7 @@ grant execute on function millrace.merge_job to public;
 
 comment on function millrace.merge_job is 'Internal. Replaces or keeps the pending job of a dedup key.';
 
--- The range leaves jobs_key as the only index with this order. Only a drain of the test kit sets `isKeyFree` (ADR 89).
+-- The range leaves jobs_key as the only index with this order. Only a drain of the test kit sets `isKeyFree` (ADR 88).
 create or replace function millrace.newest_job_of_key(job record) returns text
 language plpgsql stable
 as $body$
@@ -732,7 +732,7 @@ begin
     key_fields := concat_ws(',', '"lacksScope":true', key_fields);
   end if;
 
-  -- A key with scope record ends with its record, so the kind or the call must say when (ADR 89). A worker of 0.8.0 may have
+  -- A key with scope record ends with its record, so the kind or the call must say when (ADR 88). A worker of 0.8.0 may have
   -- published that scope without keep. Its callers cannot correct the kind, so their jobs get the defaults.
   if dedup_scope = 'record' or declared #>> '{dedup,mode,type}' = 'record' then
     if declared #> '{settings,keepCompleted}' is not null or passed #>> '{keep,completed}' is not null then
@@ -991,7 +991,7 @@ comment on function millrace.insert_signals is 'Internal. Stores a signal for jo
 -- For different keys with scope `record`, after `lock_keys`. It inserts the jobs whose keys have no row in `jobs`,
 -- and returns the newest job of each other key. That row stays while a job moves between the other tables, so claims
 -- and settlements do not matter. A repeated id returns its own job. The range on the key leaves `jobs_key` as the only
--- index with this order: with `=`, the planner may walk the primary key. Only a drain of the test kit sets `isKeyFree` (ADR 89).
+-- index with this order: with `=`, the planner may walk the primary key. Only a drain of the test kit sets `isKeyFree` (ADR 88).
 --
 -- Under REPEATABLE READ the snapshot may be older than the lock, and miss a job. So each new job also writes the row
 -- of its key in `throttles`. An upsert that conflicts with a row which its snapshot cannot see fails with a

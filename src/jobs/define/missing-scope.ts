@@ -25,5 +25,5 @@ function cureOf(dedup: Definition['dedup'], of: 'call' | 'job'): string {
   const inKind =
     dedup === null ? 'the kind, as dedup: { key: () => undefined, scope }' : "the kind's dedup"
   const where = of === 'call' ? "the call or in the kind's dedup" : inKind
-  return `Name one in ${where}. Use 'record' with keep.completed for work that must happen once, such as a payment, 'live' with rerun: true to copy changing state, or 'pending' if a repeated call may start a second workflow.`
+  return `Name one in ${where}. Use 'record' with keep.completed for work that must happen once, such as a payment, 'live' for one workflow at a time, 'live' with rerun: true to copy changing state, or 'pending' if a repeated call may start a second workflow.`
 }

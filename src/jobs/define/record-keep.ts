@@ -6,7 +6,7 @@ import type { DedupRule } from './dedup-options.ts'
 import type { Settings } from './stamped-options.ts'
 
 // A key with scope `record` ends when its job's record is deleted. Only the author knows how late a duplicate can come, so
-// `keep.completed` has no default for it (ADR 89). The SQL function `add_job` repeats these rules.
+// `keep.completed` has no default for it (ADR 88). The SQL function `add_job` repeats these rules.
 
 /** Whether the kind or the call names the scope. A call with another scope still leaves a record that holds the kind's key. */
 export function usesRecordScope(ofKind: DedupRule | null, ofCall?: unknown): boolean {
