@@ -110,7 +110,7 @@ test('an empty receive of an earlier run is opened again too', async () => {
   expect(await endOf(t, id)).toBe('late')
 })
 
-describe('the receive stays empty, and the handler runs once', () => {
+describe('the receive stays empty', () => {
   const CASES: Record<string, (run: Run<Flow>) => Promise<unknown>> = {
     'after a step': async (run) => [await last(run), await run.step('archive', () => 1)],
     'after a wait that it does not await': async (run) => [await last(run), run.waitFor('other')],
@@ -138,19 +138,28 @@ describe('the receive stays empty, and the handler runs once', () => {
     expect(await endOf(t, id)).toBe(1)
   })
 
-  test('after a checkpoint', async () => {
+  test.for(['checkpoint', 'failure', 'pause'])('after a %s has saved the carry', async (end) => {
     await using t = await setup()
-    const kind = defineJob('carrying', { carry: 'open', signals: { go: typed<undefined>() } })
+    const retry = { backoff: { type: 'fixed', base: 1 } } as const
+    const kind = defineJob('carrying', {
+      carry: 'open',
+      signals: { go: typed<undefined>() },
+      retry,
+    })
     const { id } = await t.mill.enqueue(kind)
+    const received: unknown[] = []
     const worker = t.mill.worker().handle(kind, async (_input, run) => {
-      await run.receive('last', ['go'], { timeout: 0 })
+      received.push(await run.receive('last', ['go'], { timeout: 0 }))
+      if (run.carry === 'closed') return undefined
       run.carry = 'closed'
-      await run.checkpoint()
       await t.mill.signal(kind, id, 'go')
+      if (end === 'checkpoint') return run.checkpoint()
+      return end === 'pause' ? run.pause(1) : fail()
     })
     await worker.start()
 
-    expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed', run: 1 })
+    expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
+    expect(received).toEqual(end === 'checkpoint' ? [null] : [null, null])
   })
 })
 

@@ -4,7 +4,7 @@ import type { Declaration } from '../define/declaration.ts'
 import { hasRerun } from '../define/dedup-options.ts'
 import type { JobRow } from '../inspect/inspect-statements.ts'
 
-// A copy is never merged or dropped, because someone has asked for exactly this job. It only takes its turn among the
+// A copy is always inserted, because someone has asked for exactly this job. It only takes its turn among the
 // jobs of its dedup key (ADR 87). Messages of an outbox have their own order.
 
 export interface CopyFacts {
@@ -44,6 +44,7 @@ export function withCopyRules(
 ): string | null {
   const {
     lacksScope: _mark,
+    isKeyFree: _free,
     isReplacing: _replacing,
     isExclusive: _exclusive,
     ...rest

@@ -1,5 +1,5 @@
 import { sqlHasOption, WITH_FREE_KEY } from '../../core/job-options.ts'
-import type { Statement } from '../../database/statement.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { unlistedStatement } from '../../database/statement.ts'
 import { isUnneeded, neededBy } from '../../jobs/retention-statements.ts'
 
@@ -7,7 +7,11 @@ import { isUnneeded, neededBy } from '../../jobs/retention-statements.ts'
  * Frees the dedup keys of the records that `prune_jobs` would delete now. They stay, with their keys, so that the test can
  * read and list them.
  */
-export const freeKeys: Statement<Record<string, never>, never> = unlistedStatement(
+export async function freeKeys(runner: Runner): Promise<void> {
+  await runner.run(markFreeKeys, {})
+}
+
+const markFreeKeys = unlistedStatement<Record<string, never>, never>(
   'free_keys',
   `
 with due as materialized (

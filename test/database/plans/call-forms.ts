@@ -102,7 +102,13 @@ const dedupForms = Object.entries(DEDUPS).flatMap(([mode, dedup]) =>
 
 const placementForms = Object.entries(PLACEMENTS).flatMap(([queue, placement]) =>
   Object.entries({ keyless: undefined, ...DEDUPS }).flatMap(([mode, dedup]) => {
-    const kind = defineJob(`${queue}.${mode}`, { input, queue, dedup, ...placement })
+    const kind = defineJob(`${queue}.${mode}`, {
+      input,
+      queue,
+      dedup,
+      keep: { completed: '7d' },
+      ...placement,
+    })
     return formsOf(kind, ['no', 'a pending'], enqueuesOf(kind), dedup === undefined)
   }),
 )

@@ -200,7 +200,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
     same: 'completed',
   },
   {
-    title: 'progress is visible while a job runs, and in BullMQ also afterwards',
+    title: 'progress is visible while a job runs, and afterwards',
     rows: ['`updateProgress`'],
     async peer({ queue, work, hold, logged, release, untilState }) {
       const { id } = await queue.add('job', {})
@@ -219,13 +219,10 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
       )
       const during = await until(async () => progressOf(await mill.jobs.get(id)))
       release()
-      return [during, progressOf(await mill.jobs.wait(id))]
+      await mill.jobs.wait(id)
+      return [during, progressOf(await mill.jobs.get(id))]
     },
-    differs: {
-      stated: 'only while the job runs',
-      peer: [PROGRESS, PROGRESS],
-      millrace: [PROGRESS, undefined],
-    },
+    same: [PROGRESS, PROGRESS],
   },
   {
     title: 'a parent runs after its children, and can read their results',

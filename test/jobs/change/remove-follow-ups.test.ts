@@ -77,7 +77,7 @@ test('remove reports copies and their copies, and keeps them', async () => {
 
   expect(await mill.jobs.remove(first.id)).toMatchObject({ applied: 1, leftIds: [second.id] })
   for (const dryRun of [true, false]) {
-    const result = await mill.jobs.remove({ dedupKey: 'ada' }, { descendants: true, dryRun })
+    const result = await mill.jobs.remove(id, { descendants: true, dryRun })
     expect(result).toMatchObject({ matched: 1, leftIds: [second.id] })
   }
   // The links now form a cycle.
