@@ -154,7 +154,7 @@ describe('the receive stays empty', () => {
       run.carry = 'closed'
       await t.mill.signal(kind, id, 'go')
       if (end === 'checkpoint') return run.checkpoint()
-      return end === 'pause' ? run.pause(1) : fail()
+      return end === 'pause' ? run.pause({ for: 1 }) : fail()
     })
     await worker.start()
 
