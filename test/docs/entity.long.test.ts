@@ -36,7 +36,7 @@ test(
   async ({ annotate }) => {
     await using t = await setup()
     await t.sql.query(
-      'create table effects (n serial, key text, room text, text text, unique nulls not distinct (key, text))',
+      'create table effects (n serial, key text, room text, text text, unique nulls not distinct (key, text)); create index on effects (room, n)',
     )
     const sql = postgres(t.url, { max: 10 })
     await using _ = { [Symbol.asyncDispose]: () => sql.end() }
@@ -46,28 +46,20 @@ test(
     const countUnfinished = async () =>
       (await t.mill.jobs.count({ state: ['pending', 'running'] })).value
 
-    // A sender waits until its last message is answered, so that the next one meets a chat that is ending.
+    async function hasClosedAfter(room: string, text: string): Promise<boolean> {
+      const rows = await sql`
+        select text from ${sql(t.schema)}.effects where room = ${room} order by n desc limit 2`
+      return rows[0]?.['text'] === null && rows[1]?.['text'] === text
+    }
+
+    // A sender often waits for the closing step, so that its next message meets a chat that is ending.
     async function send(room: string): Promise<void> {
       for (const text of texts) {
         await post(room, text)
         if (Math.random() < 0.5) continue
-        while (
-          (await sql`select from ${sql(t.schema)}.effects where room = ${room} and text = ${text}`)
-            .count === 0
-        ) {
-          if (
-            (
-              await t.mill.jobs.count({
-                dedupKey: room,
-                kind: 'chat',
-                state: ['pending', 'running'],
-              })
-            ).value === 0
-          )
-            break
+        // The time limit lets a lost message reach the assertions.
+        for (let polls = 0; polls < 300 && !(await hasClosedAfter(room, text)); polls++)
           await pause(200)
-        }
-        await pause(Math.random() * 300)
       }
     }
 
