@@ -240,6 +240,10 @@ function hasNewerInput(history: History, id: string): boolean {
   const own = runsOf(history, id).at(-1)
   return (
     invalidJob(history) !== undefined ||
-    history.runs.some(({ key, revision }) => key === own?.key && revision > own.revision)
+    history.runs.some(
+      ({ job, key, revision }) =>
+        // Two callers can enqueue the same revision.
+        key === own?.key && (revision > own.revision || (revision === own.revision && job > id)),
+    )
   )
 }
