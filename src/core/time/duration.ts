@@ -1,6 +1,8 @@
 import ms from 'ms'
 import { InvalidOptionError } from '../../errors.ts'
 import { asRefusal } from '../refusal.ts'
+import { isTemporalDuration, temporalMilliseconds, temporalProblemOf } from './temporal.ts'
+import type { TemporalDuration } from './temporal.ts'
 
 /** The unit of a `Duration`: milliseconds, seconds, minutes, hours, days or weeks. */
 export type Unit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
@@ -17,6 +19,12 @@ export type Unit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
  * ```
  */
 export type Duration = number | `${number}${Unit}`
+
+/**
+ * A length of time, as options accept it: a `Duration`, or a `Temporal.Duration` without months or
+ * years. Its days have 24 hours, and it is rounded up to whole milliseconds.
+ */
+export type DurationInput = Duration | TemporalDuration
 
 export interface DurationLimits {
   /** Whether 0 is allowed, as for a delay. Default false. */
@@ -66,13 +74,20 @@ export function checkLeaseDuration(
 /** Checks the value of `option`, and returns it in milliseconds. */
 export function checkDuration(option: string, value: unknown, limits: DurationLimits = {}): number {
   if (isTimestamp(value)) throw timestampError(option, value)
-  const found = typeof value === 'string' ? parseDurationText(value) : value
-  if (typeof found !== 'number' || Number.isNaN(found)) {
-    throw new InvalidOptionError(option, value, GRAMMAR)
+  const found = millisecondsOf(value)
+  if (found === undefined || Number.isNaN(found)) {
+    throw new InvalidOptionError(option, value, temporalProblemOf(value) ?? GRAMMAR)
   }
   const problem = problemOf(found, limits)
   if (problem !== undefined) throw new InvalidOptionError(option, value, problem)
   return found
+}
+
+/** Reads a duration in any form, without checking its range. Undefined for any other value. */
+export function millisecondsOf(value: unknown): number | undefined {
+  if (typeof value === 'number') return value
+  if (typeof value === 'string') return parseDurationText(value)
+  return isTemporalDuration(value) ? temporalMilliseconds(value) : undefined
 }
 
 /**

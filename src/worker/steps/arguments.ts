@@ -1,4 +1,4 @@
-import { checkDuration, parseDurationText } from '../../core/time/duration.ts'
+import { checkDuration, millisecondsOf } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /** Returns the error instead of throwing it, for `StepCall.invalid`. */
@@ -13,7 +13,7 @@ export function tryRead<T>(read: () => T): { value?: T; invalid?: InvalidOptionE
 
 /** The length of a wait is often computed, as in `dueAt - Date.now()`, so it may be negative or fractional. */
 export function checkWaitDuration(option: string, value: unknown): number {
-  const ms = typeof value === 'string' ? parseDurationText(value) : value
+  const ms = millisecondsOf(value)
   const isRounded = typeof ms === 'number' && Number.isFinite(ms) && (ms < 0 || ms % 1 !== 0)
   return checkDuration(option, isRounded ? Math.max(0, Math.ceil(ms)) : value, { zero: true })
 }
