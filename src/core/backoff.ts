@@ -1,6 +1,6 @@
 import { InvalidOptionError } from '../errors.ts'
 import { checkOptions } from './options.ts'
-import type { Duration } from './time/duration.ts'
+import type { DurationInput } from './time/duration.ts'
 import { checkDuration } from './time/duration.ts'
 import { halvesOf } from './id-halves.ts'
 
@@ -28,9 +28,9 @@ export type Backoff =
       /** The formula for the delay. */
       type: 'fixed' | 'linear' | 'fibonacci'
       /** The base delay. Default: `'1s'`. */
-      base?: Duration | undefined
+      base?: DurationInput | undefined
       /** The maximum delay. Default: `'1h'`, or `base` if that is longer. */
-      cap?: Duration | undefined
+      cap?: DurationInput | undefined
       /** The largest fraction of the delay that is subtracted at random. Default: 0.5. */
       jitter?: number | undefined
     }
@@ -38,11 +38,11 @@ export type Backoff =
       /** The formula for the delay. */
       type: 'exponential'
       /** The base delay. Default: `'1s'`. */
-      base?: Duration | undefined
+      base?: DurationInput | undefined
       /** The multiplier for each further failure. Default: 2. */
       factor?: number | undefined
       /** The maximum delay. Default: `'1h'`, or `base` if that is longer. */
-      cap?: Duration | undefined
+      cap?: DurationInput | undefined
       /** The largest fraction of the delay that is subtracted at random. Default: 0.5. */
       jitter?: number | undefined
     }

@@ -2,6 +2,7 @@ import { closest, distance } from 'fastest-levenshtein'
 import { InvalidOptionError } from '../errors.ts'
 import { isRecord } from './objects.ts'
 import { findEquivalentOption } from './other-queues-options.ts'
+import { isDateOrTemporal } from './time/temporal.ts'
 
 const MAX_OPTION_LENGTH = 100
 const FALSE_TEXT = /^(false|f|no|n|off|0|)$/i
@@ -18,6 +19,7 @@ export function checkOptions(
   options: unknown,
   known: readonly string[],
 ): RawOptions {
+  if (isDateOrTemporal(options)) throw timeAsOptionsError(where, options, known)
   if (!isRecord(options)) {
     throw new InvalidOptionError(
       where,
@@ -35,6 +37,15 @@ export function checkOptions(
     )
   }
   return options
+}
+
+function timeAsOptionsError(
+  where: string,
+  time: unknown,
+  known: readonly string[],
+): InvalidOptionError {
+  const rule = `expected an object, not a time or a duration. Pass it as one of the options: ${known.join(', ')}.`
+  return new InvalidOptionError(where, time, rule)
 }
 
 /** Checks a boolean option, which is false if it is left out. Throws `InvalidOptionError`. */

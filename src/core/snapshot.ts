@@ -1,6 +1,7 @@
 import { types } from 'node:util'
 import { JsonText } from './json-text.ts'
 import { isObject, isRecord } from './objects.ts'
+import { isDateOrTemporal } from './time/temporal.ts'
 
 // A call takes its arguments as they are at the call. Whatever it reads after an `await` is a copy.
 
@@ -13,6 +14,8 @@ export function snapshot<T>(value: T): T {
 export function snapshotOptions<T>(options: T, known: readonly string[]): T {
   if (!isRecord(options)) return options
   if (Object.getPrototypeOf(options) === Object.prototype) return snapshot(options)
+  // Left as it is, so that the check of the options refuses it.
+  if (isDateOrTemporal(options)) return options
   const present = known.filter((name) => name in options)
   const values = Object.fromEntries(present.map((name) => [name, options[name]]))
   return snapshot({ ...options, ...values })

@@ -1,7 +1,8 @@
 import { checkBoolean } from '../core/options.ts'
+import { checkDuration } from '../core/time/duration.ts'
+import { isDateOrTemporal } from '../core/time/temporal.ts'
 import { InvalidOptionError } from '../errors.ts'
-import { duration } from '../index.ts'
-import type { Duration, JobKind } from '../index.ts'
+import type { DurationInput, JobKind } from '../index.ts'
 import type { Access, AccessCheck } from './access.ts'
 import { hideSecrets } from './secrets/hide-secrets.ts'
 import type { Redact } from './secrets/redaction.ts'
@@ -62,7 +63,7 @@ export interface DashboardOptions<Context> {
   /**
    * How long a due job may wait before the overview reports it, per queue name. Default: 5 minutes.
    */
-  targets?: Readonly<Record<string, Duration>> | undefined
+  targets?: Readonly<Record<string, DurationInput>> | undefined
   /**
    * URL templates for links from a job to other tools. `{traceId}`, `{id}` and `{worker}` are
    * replaced, as in `'https://grafana.example/explore?traceId={traceId}'`. Default: none.
@@ -96,7 +97,7 @@ export interface DashboardSettings<Context> {
   readonly kinds: ReadonlyMap<string, JobKind>
   readonly payloads: 'view' | 'operate' | 'never'
   readonly redact: Redact
-  readonly targets: Readonly<Record<string, Duration>>
+  readonly targets: Readonly<Record<string, DurationInput>>
   readonly links: { readonly trace: string | null; readonly logs: string | null }
 }
 
@@ -115,7 +116,7 @@ export function dashboardSettings<Context>(
     throw new InvalidOptionError('redact', redact, 'expected a function: (value, about) => value.')
   }
   checkFields('targets', targets, undefined)
-  for (const [queue, target] of Object.entries(targets)) checkTarget(queue, target)
+  for (const [queue, target] of Object.entries(targets)) checkDuration(`targets.${queue}`, target)
   const { allowDelete = false, showOutput = false } = options
   checkBoolean('showOutput', showOutput, 'expected true or false.')
   checkBoolean('allowDelete', allowDelete, 'expected true or false.')
@@ -150,12 +151,6 @@ function kindsByName(kinds: readonly JobKind[]): ReadonlyMap<string, JobKind> {
   return new Map(kinds.map((kind: JobKind) => [kind.name, kind]))
 }
 
-function checkTarget(queue: string, target: Duration): void {
-  const time = typeof target === 'string' ? duration(target) : target
-  if (typeof time === 'number' && time > 0) return
-  throw new InvalidOptionError(`targets.${queue}`, target, "expected a duration, such as '5m'.")
-}
-
 function linksOf(
   links: NonNullable<DashboardOptions<unknown>['links']>,
 ): DashboardSettings<unknown>['links'] {
@@ -175,7 +170,12 @@ function linkOf(option: string, link: string | undefined): string | null {
 }
 
 function checkFields(where: string, input: unknown, known: readonly string[] | undefined): void {
-  if (typeof input !== 'object' || input === null || Array.isArray(input)) {
+  if (
+    typeof input !== 'object' ||
+    input === null ||
+    Array.isArray(input) ||
+    isDateOrTemporal(input)
+  ) {
     throw new InvalidOptionError(where, input, 'expected an object.')
   }
   for (const [name, value] of Object.entries(input)) {

@@ -1,6 +1,6 @@
 import { checkOptions } from '../core/options.ts'
 import { machineTime } from '../core/time/clock.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
 import { createEngine, withListenUrl } from '../database/connect.ts'
 import type { Database, PgPool, PostgresJs } from '../database/connect.ts'
 import { createExecutor } from '../database/connections/executor.ts'
@@ -22,7 +22,7 @@ export interface DiagnoseOptions {
   /** Checks that notifications arrive through this connection. See the option of `open`. */
   listenUrl?: string | { readonly env: string } | PgPool | PostgresJs | undefined
   /** How long a due job may wait before it is reported, per queue name. Default: 5 minutes. */
-  targets?: Readonly<Record<string, Duration>> | undefined
+  targets?: Readonly<Record<string, DurationInput>> | undefined
 }
 
 /**

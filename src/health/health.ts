@@ -1,7 +1,7 @@
 import { isFunction } from '../core/objects.ts'
 import { checkOptions } from '../core/options.ts'
 import { machineTime } from '../core/time/clock.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { attention } from './attention/attention.ts'
@@ -18,7 +18,7 @@ export interface HealthOptions {
    * How long a due job may wait before it is reported, per queue name. Default: 5 minutes. A target
    * that you set also covers work that waits for another job, such as the later messages of a key.
    */
-  targets?: Readonly<Record<string, Duration>> | undefined
+  targets?: Readonly<Record<string, DurationInput>> | undefined
 }
 
 /** Options for `mill.health.attention()`. */

@@ -1,5 +1,6 @@
 import { checkDuration } from '../core/time/duration.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
+import { isDateOrTemporal } from '../core/time/temporal.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { queueCapsOf } from '../worker/claim/discovery/served-queues.ts'
 
@@ -10,8 +11,8 @@ export type TargetOf = (queue: string) => number | undefined
 
 export const NO_TARGETS: TargetOf = () => undefined
 
-export function readTargets(targets: Readonly<Record<string, Duration>> = {}): TargetOf {
-  if (typeof targets !== 'object' || targets === null) {
+export function readTargets(targets: Readonly<Record<string, DurationInput>> = {}): TargetOf {
+  if (typeof targets !== 'object' || targets === null || isDateOrTemporal(targets)) {
     throw new InvalidOptionError(
       'targets',
       targets,

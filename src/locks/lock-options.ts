@@ -1,5 +1,5 @@
 import { checkBoolean, checkOptions } from '../core/options.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
 import { checkLeaseDuration, checkDuration } from '../core/time/duration.ts'
 import { checkName } from '../core/names.ts'
 
@@ -10,7 +10,7 @@ export interface LockOptions {
    * Choose a value above the longest pause that you expect, for example from garbage collection or
    * a suspended container.
    */
-  ttl: Duration
+  ttl: DurationInput
   /**
    * Whether to renew the lock automatically, after each third of its `ttl`, until it is released.
    * Default: `true`.
@@ -21,7 +21,7 @@ export interface LockOptions {
 /** Options for `mill.lock` and `mill.withLock`. */
 export interface LockWaitOptions extends LockOptions {
   /** How long to wait for the lock before rejecting with `LockWaitError`. Default: no limit. */
-  wait?: Duration | undefined
+  wait?: DurationInput | undefined
   /**
    * Stops waiting, and rejects with the signal's reason. It does not release a lock that was taken.
    */

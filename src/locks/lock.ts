@@ -1,6 +1,6 @@
 import type { Clock } from '../core/time/clock.ts'
 import { dateFrom } from '../core/time/instant-text.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
 import { checkLeaseDuration } from '../core/time/duration.ts'
 import { isOutage, withRetries } from '../database/connections/with-retries.ts'
 import type { RetryOptions } from '../database/connections/with-retries.ts'
@@ -47,7 +47,7 @@ export interface Lock extends AsyncDisposable {
    * took it. Throws `InvalidOptionError`, and `DatabaseError` if the database cannot be reached
    * until the lock expires.
    */
-  renew(ttl?: Duration): Promise<boolean>
+  renew(ttl?: DurationInput): Promise<boolean>
   /**
    * Releases the lock, and wakes the next waiter. Returns false if the lock was already lost.
    *
@@ -127,7 +127,7 @@ class OwnLock implements HeldLock {
     return dateFrom(this.endsAt)
   }
 
-  async renew(ttl?: Duration): Promise<boolean> {
+  async renew(ttl?: DurationInput): Promise<boolean> {
     const ttlMs = ttl === undefined ? this.ttlMs : checkLeaseDuration('ttl', ttl)
     if (this.#hasEnded) return false
     this.ttlMs = ttlMs

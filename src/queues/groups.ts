@@ -1,6 +1,7 @@
 import { checkName, checkGroup } from '../core/names.ts'
 import { checkOptions } from '../core/options.ts'
 import { groupOf, joinQueue } from '../core/stored-queue.ts'
+import type { WithoutTemporal } from '../core/time/temporal.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { limitsFrom } from '../jobs/define/limits.ts'
@@ -27,7 +28,7 @@ export interface GroupRecord {
   /** No job of the group starts before this time, because a run threw `RateLimited`. */
   readonly heldUntil: Date | null
   /** Its own limits from `queues.limit`. Null if the queue's `perGroup` applies. */
-  readonly override: Limits | null
+  readonly override: WithoutTemporal<Limits> | null
 }
 
 /** Options for `mill.queues.groups`. */

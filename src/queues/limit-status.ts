@@ -1,5 +1,6 @@
 import { decodeJson } from '../core/json.ts'
 import { instantText } from '../core/time/instant-text.ts'
+import type { WithoutTemporal } from '../core/time/temporal.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { activeLimits, limitsFrom } from '../jobs/define/limits.ts'
 import type { QueueLimits, StoredLimits } from '../jobs/define/limits.ts'
@@ -11,15 +12,15 @@ import type { RestrictedRow } from './status-statements.ts'
 /** The limits of a queue, and their current use. In each rate, `per` is in milliseconds. */
 export interface LimitStatus {
   /** The limits declared in the `limits` option of its kinds. */
-  readonly declared: QueueLimits
+  readonly declared: WithoutTemporal<QueueLimits>
   /** The limits set with `queues.limit`. */
-  readonly override: QueueLimits
+  readonly override: WithoutTemporal<QueueLimits>
   /** Who set the override. */
   readonly overrideBy: string | null
   /** Why the override was set. */
   readonly overrideWhy: string | null
   /** The limits in effect: each field of the override, and the declared value for the rest. */
-  readonly effective: QueueLimits
+  readonly effective: WithoutTemporal<QueueLimits>
   /** No job of the queue starts before this time, because a run threw `RateLimited`. */
   readonly heldUntil: Date | null
   /** Its running jobs, in all workers. */

@@ -1,9 +1,10 @@
 import { checkInteger, checkOptions } from '../core/options.ts'
 import type { RawOptions } from '../core/options.ts'
-import type { Duration } from '../core/time/duration.ts'
-import { checkInstant } from '../core/time/instant.ts'
+import type { DurationInput } from '../core/time/duration.ts'
+import { checkInstant, isTime } from '../core/time/instant.ts'
 import { asRefusal } from '../core/refusal.ts'
 import type { OneOf } from '../core/one-of.ts'
+import type { TimeInput } from '../core/time/instant.ts'
 import { MAX_INT4 } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
@@ -30,7 +31,7 @@ import type { Timing } from './time/timing.ts'
  */
 export type ScheduleOptions<K extends JobKind> = OneOf<
   | { cron: string; timezone?: string | undefined }
-  | { every: Duration }
+  | { every: DurationInput }
   | { every: `${number}mo`; timezone?: string | undefined }
 > &
   Omit<StampedOptions, 'expires'> & {
@@ -42,9 +43,9 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
      * only anchors the times, and gets no job. Later registrations can move the start until the
      * schedule has fired. Default: the first regular time after the registration.
      */
-    startAt?: Date | undefined
+    startAt?: TimeInput | undefined
     /** The last time that may get a job. The schedule stays listed after its end. Default: none. */
-    endAt?: Date | undefined
+    endAt?: TimeInput | undefined
     /**
      * The schedule ends when it has created this many jobs. Skipped times, retries and `runNow` do
      * not count, and registering it again keeps the count. Default: no limit.
@@ -54,7 +55,7 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
      * How long after the schedule fires a job may stay pending before it is dead. Default: no
      * limit.
      */
-    expires?: Duration | undefined
+    expires?: DurationInput | undefined
     /**
      * The deduplication key of the jobs, or `{ key, scope, due }`. Default: the kind's settings.
      * The scope `'record'` is refused, also if it is the kind's, because all times have one key.
@@ -164,7 +165,7 @@ function readMaxJobs(value: unknown): number | null {
 }
 
 function stampedIn(checked: RawOptions): EnqueueOptions {
-  if (checked['expires'] instanceof Date) throw expiresDateError(checked['expires'])
+  if (isTime(checked['expires'])) throw expiresDateError(checked['expires'])
   // Here already, or the error would first ask for a `keep` that cures nothing.
   if (usesRecordScope(null, checked['dedup'])) throw recordScopeError()
   // Checked when the job is prepared, like the options of `enqueue`.

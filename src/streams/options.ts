@@ -1,6 +1,6 @@
 import { checkInteger, checkOptions } from '../core/options.ts'
 import { checkLeaseDuration } from '../core/time/duration.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
 import type { StreamDefinition } from '../core/contracts/event-producer.ts'
 import { checkName } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
@@ -34,7 +34,7 @@ export interface SubscribeOptions {
    * How long another process waits to take over if this one dies. The lease is renewed
    * automatically. At most 24 days. Default: `'30s'`.
    */
-  lease?: Duration | undefined
+  lease?: DurationInput | undefined
   /** Stops reading when it aborts, like `close`. */
   signal?: AbortSignal | undefined
 }

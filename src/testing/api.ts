@@ -1,7 +1,7 @@
 import type {
   Database,
   DataOf,
-  Duration,
+  DurationInput,
   Handlers,
   InputOf,
   JobKind,
@@ -14,12 +14,13 @@ import type {
   StoredInputOf,
 } from '../index.ts'
 import type { StoredMessageOf } from '../core/contracts/message-producer.ts'
+import type { TimeInput } from '../core/time/instant.ts'
 import type { Leak, LeakType, RunReport } from './reports.ts'
 
 /** Options for `testMill`. */
 export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'tracing' | 'events'> {
   /** The initial time of the clock. Default: now. */
-  now?: Date | undefined
+  now?: TimeInput | undefined
   /**
    * The database, in any form that `open()` accepts. The test gets a schema `millrace_test_<n>`
    * there, which no other test uses at the same time. Default: an embedded database.
@@ -44,7 +45,7 @@ export interface DrainOptions {
    * Also runs the jobs that become due within this time. The clock jumps from each due time to the
    * next, and then to the end. Default: 0, so the clock does not move.
    */
-  for?: Duration | undefined
+  for?: DurationInput | undefined
   /**
    * The maximum number of runs, and of schedule firings. Beyond it, `drain` throws `DrainError`.
    * Default: 1 000.
@@ -105,7 +106,7 @@ export interface TestMill extends Mill {
    * await mill.drain(handlers)
    * ```
    */
-  advance(by: Duration | Date): void
+  advance(by: DurationInput | TimeInput): void
   /**
    * Runs the due jobs that the handlers can run, one at a time, until none is left. Returns the
    * runs in order. If a handler throws, the error is in its report, and the call does not reject.

@@ -1,5 +1,5 @@
 import { pendingShutdowns } from '../core/async/closing.ts'
-import type { Duration } from '../core/time/duration.ts'
+import type { DurationInput } from '../core/time/duration.ts'
 import { checkDuration } from '../core/time/duration.ts'
 import { runDetached } from '../core/async/run-detached.ts'
 import { untilAborted } from '../core/async/signals.ts'
@@ -119,7 +119,7 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * that earlier. For one more second a pause or checkpoint counts, but no result. The other jobs are
    * handed to other workers, which does not count as a failure. A second call ends the grace period.
    */
-  stop(options?: { grace?: Duration | undefined }): Promise<void>
+  stop(options?: { grace?: DurationInput | undefined }): Promise<void>
   /**
    * Runs the worker until `signal` aborts: calls `start`, then `stop`. Resolves when the running
    * jobs have ended. Stops and rejects if the client loses the lock of its embedded directory.
@@ -323,7 +323,7 @@ export class JobWorker implements Worker<string> {
     this.#setPaused(false)
   }
 
-  stop(options: { grace?: Duration | undefined } = {}): Promise<void> {
+  stop(options: { grace?: DurationInput | undefined } = {}): Promise<void> {
     const { grace } = options
     const graceMs =
       grace === undefined ? this.#options.graceMs : checkDuration('grace', grace, { zero: true })

@@ -1,5 +1,6 @@
 import type { Count } from '../counts.ts'
 import type { CountedRate } from './rates.ts'
+import type { WithoutTemporal } from '../time/temporal.ts'
 
 /**
  * One reason why a pending job is not running, based on the conditions that workers use to claim
@@ -121,7 +122,7 @@ export interface ReachedLimit {
   /** The group that the limit applies to. Absent if it applies to the whole queue. */
   readonly group?: string
   /** In `jobs.explain`: the one of `rates` with the longest wait. Its `per` is in milliseconds. */
-  readonly rate?: CountedRate
+  readonly rate?: WithoutTemporal<CountedRate>
   /** In `jobs.explain`, if the concurrency counts jobs: the IDs of up to ten jobs that hold its slots. */
   readonly heldBy?: readonly string[]
 }

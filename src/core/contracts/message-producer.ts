@@ -1,5 +1,5 @@
 import type { Undecided } from '../schema.ts'
-import type { Duration } from '../time/duration.ts'
+import type { DurationInput } from '../time/duration.ts'
 
 // The types and methods of outboxes that every producer has. They are declared here, below `jobs`,
 // so that every producer can offer them without importing `outbox/`, where they are implemented.
@@ -43,7 +43,7 @@ export interface SendOptions {
   /**
    * How long to wait before the delivery. Later messages with the same key wait too. Default: none.
    */
-  delay?: Duration | undefined
+  delay?: DurationInput | undefined
   /** The group of this message. Default: the outbox's `group`. */
   group?: string | undefined
   /** How many units of a rate limit each attempt uses. Default: the outbox's `cost`, or 1. */

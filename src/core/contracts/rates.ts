@@ -1,4 +1,4 @@
-import type { Duration } from '../time/duration.ts'
+import type { DurationInput } from '../time/duration.ts'
 
 /**
  * A rate limit: how many runs may start per period. With the `cost` option, it counts costs instead
@@ -15,7 +15,7 @@ export interface Rate {
   /** The number of runs (or the total cost) per period: an integer from 1 to 10⁹. */
   limit: number
   /** The length of the period, from 100 ms to one day. */
-  per: Duration
+  per: DurationInput
   /**
    * How many runs may start together after an idle period, at most `limit`. A period can then have
    * up to `limit + burst - 1` starts. Default: starts are spread evenly, and no period has more

@@ -14,6 +14,13 @@ export interface TemporalDuration {
   readonly [Symbol.toStringTag]: 'Temporal.Duration'
 }
 
+/** Options as they are returned: a time is a `Date`, and a duration is a `Duration`. */
+export type WithoutTemporal<T> = T extends TemporalTime | TemporalDuration
+  ? never
+  : T extends Date | string | number
+    ? T
+    : { [Key in keyof T]: WithoutTemporal<T[Key]> }
+
 /** The type of a Temporal value, such as `'Instant'`. Undefined for any other value. */
 export function temporalTypeOf(value: unknown): string | undefined {
   const tag: unknown = isObject(value) ? Reflect.get(value, Symbol.toStringTag) : undefined

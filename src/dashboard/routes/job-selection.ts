@@ -5,6 +5,7 @@ import type { Parameters } from '../parameters.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { Call, RouteContext } from '../route.ts'
 import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter } from './jobs-filter.ts'
+import { epochMsOf } from '../../core/time/instant.ts'
 
 export const CHANGE_FIELDS: readonly string[] = [
   'ids',
@@ -81,8 +82,8 @@ export function inStates(jobs: Selection, states: readonly JobState[] = LIVE_STA
 
 /** Leaves out the jobs that a count at this time could not have seen. */
 function asCounted(filter: JobFilter, countedAt: Date, isOfEnded: boolean): JobFilter {
-  const before = (time: Date | undefined): Date =>
-    new Date(Math.min(time?.getTime() ?? Infinity, countedAt.getTime() + 1))
+  const before = (time: JobFilter['createdBefore']): Date =>
+    new Date(Math.min(time ? epochMsOf(time) : Infinity, countedAt.getTime() + 1))
   const hasEnded = isOfEnded || String(inStates(filter).state) === ''
   return {
     ...filter,

@@ -1,4 +1,3 @@
-import { duration } from '../../index.ts'
 import type { CountedRate, Limits, LimitStatus, QueueLimits, Rate } from '../../index.ts'
 import type {
   LimitsResponse,
@@ -6,6 +5,7 @@ import type {
   QueueLimitsResponse,
 } from '../api-types/values.ts'
 import { timeOrNull } from './job-response.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 
 export function toLimitStatusResponse(status: LimitStatus): LimitStatusResponse {
   const { overrideBy, overrideWhy, running, isWaiting, uncountedWorkers } = status
@@ -55,7 +55,7 @@ function toRateResponse({
 }: Rate & Partial<CountedRate>): NonNullable<LimitsResponse['rates']>[number] {
   return {
     limit,
-    per: typeof per === 'number' ? per : duration(per),
+    per: checkDuration('per', per),
     ...(burst !== undefined && { burst }),
     ...(counts !== undefined && { counts }),
   }

@@ -1,5 +1,6 @@
 import { checkOptions } from '../../core/options.ts'
 import { instantText } from '../../core/time/instant-text.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { readDecision } from '../../journal/decisions.ts'
 import { closeDecision } from '../../journal/job-decisions.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
@@ -43,7 +44,10 @@ export async function acknowledge(
 /** The caller cannot have seen a death that happens during the call, so a filter leaves it out. */
 function diedBefore(which: Ids | JobFilter, startedAt: number): string {
   if (isIds(which)) return 'infinity'
-  return instantText(Math.min(which.finishedBefore?.getTime() ?? Infinity, startedAt + 1))
+  const { finishedBefore } = which
+  const before =
+    finishedBefore === undefined ? Infinity : checkInstant('finishedBefore', finishedBefore)
+  return instantText(Math.min(before, startedAt + 1))
 }
 
 function onlyId(which: Ids | JobFilter): string | null {

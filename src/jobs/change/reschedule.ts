@@ -1,5 +1,5 @@
 import { checkOptions } from '../../core/options.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { checkInstant } from '../../core/time/instant.ts'
@@ -14,6 +14,7 @@ import { rescheduleJobs } from './reschedule-statements.ts'
 import type { RescheduleParams } from './reschedule-statements.ts'
 import { readOption } from '../define/stamped-options.ts'
 import { queueOf } from '../../core/stored-queue.ts'
+import type { TimeInput } from '../../core/time/instant.ts'
 
 /**
  * The changes that `mill.jobs.reschedule` makes: a new time (`at` or `delay`), priority or queue.
@@ -21,9 +22,9 @@ import { queueOf } from '../../core/stored-queue.ts'
  */
 export interface Reschedule {
   /** When the jobs are due. A time in the past means now. */
-  at?: Date | undefined
+  at?: TimeInput | undefined
   /** How long from now the jobs are due. 0 means now. */
-  delay?: Duration | undefined
+  delay?: DurationInput | undefined
   /** The new priority. */
   priority?: Priority | undefined
   /**

@@ -10,6 +10,7 @@ import {
   MAX_PERIOD_MS,
   MIN_PERIOD_MS,
 } from '../../core/limit-bounds.ts'
+import type { WithoutTemporal } from '../../core/time/temporal.ts'
 import { readTurns, turnsFrom } from './turns.ts'
 import type { StoredTurns, Turns } from './turns.ts'
 
@@ -217,7 +218,7 @@ export function checkCount(option: string, value: unknown, max: number = MAX_COU
 }
 
 /** Stored limits in the form in which they were passed. */
-export function limitsFrom(stored: StoredLimits): QueueLimits {
+export function limitsFrom(stored: StoredLimits): WithoutTemporal<QueueLimits> {
   const perGroup = scopeFrom({
     concurrency: stored.groupConcurrency,
     rate: stored.groupRate,
@@ -233,7 +234,7 @@ export function limitsFrom(stored: StoredLimits): QueueLimits {
 
 type StoredScope = { readonly [Name in keyof Limits]?: StoredLimits[Name] | undefined }
 
-function scopeFrom({ concurrency, rate, rates, counts }: StoredScope): Limits {
+function scopeFrom({ concurrency, rate, rates, counts }: StoredScope): WithoutTemporal<Limits> {
   return {
     ...(concurrency !== undefined && { concurrency }),
     ...(rate !== undefined && { rate: rate === null ? null : rateFrom(rate) }),
@@ -242,11 +243,11 @@ function scopeFrom({ concurrency, rate, rates, counts }: StoredScope): Limits {
   }
 }
 
-function rateFrom({ limit, per, burst }: StoredRate): Rate {
+function rateFrom({ limit, per, burst }: StoredRate): WithoutTemporal<Rate> {
   return { limit, per, ...(burst !== undefined && { burst }) }
 }
 
-export function countedRateFrom(rate: StoredRate): CountedRate {
+export function countedRateFrom(rate: StoredRate): WithoutTemporal<CountedRate> {
   return { ...rateFrom(rate), counts: rate.counts ?? 'cost' }
 }
 

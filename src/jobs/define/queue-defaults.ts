@@ -2,7 +2,10 @@ import { parseFields } from '../../core/job-options.ts'
 import { encodeJson } from '../../core/json.ts'
 import { checkOptions } from '../../core/options.ts'
 import { isRecord } from '../../core/objects.ts'
-import { toDuration } from '../../core/time/duration.ts'
+import { toDuration, checkDuration } from '../../core/time/duration.ts'
+import { isTime } from '../../core/time/instant.ts'
+import type { WithoutTemporal } from '../../core/time/temporal.ts'
+import { isTemporalDuration } from '../../core/time/temporal.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import type { Settings, StampedOptions } from './stamped-options.ts'
@@ -39,7 +42,7 @@ export function encodeDefaults(defaults: QueueDefaults): string | null {
   const raw = checkOptions('queues.set()', defaults, OPTIONS)
   const set = OPTIONS.filter((option) => raw[option] !== undefined)
   for (const option of set) readOption(option, raw[option])
-  if (raw['expires'] instanceof Date) {
+  if (isTime(raw['expires'])) {
     throw new InvalidOptionError(
       'expires',
       raw['expires'],
@@ -47,7 +50,21 @@ export function encodeDefaults(defaults: QueueDefaults): string | null {
     )
   }
   if (set.length === 0) return null
-  return encodeJson(Object.fromEntries(set.map((option) => [option, raw[option]])))
+  return encodeJson(Object.fromEntries(set.map((option) => [option, withoutTemporal(raw[option])])))
+}
+
+/** The JSON of a `Temporal.Duration` is a string such as `'PT1H'`, which no reader accepts. */
+function withoutTemporal(value: unknown): unknown {
+  if (isTemporalDuration(value)) return toDuration(checkDuration('defaults', value, { zero: true }))
+  if (!isRecord(value) || !isPlain(value)) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([name, each]) => [name, withoutTemporal(each)]),
+  )
+}
+
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
 /** Reads what was stored. An option that cannot be read is left out: another release may have written it. */
@@ -66,7 +83,7 @@ export function decodeDefaults(text: string): Settings {
 }
 
 /** The stored defaults, as they were passed. */
-export function defaultsFrom(text: string): QueueDefaults {
+export function defaultsFrom(text: string): WithoutTemporal<QueueDefaults> {
   return parseFields(text)
 }
 

@@ -2,7 +2,7 @@ import { DEFAULT_CURVE } from '../../core/backoff.ts'
 import type { Curve } from '../../core/backoff.ts'
 import { checkOptions } from '../../core/options.ts'
 import type { RawOptions } from '../../core/options.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { readOption } from './stamped-options.ts'
 import type { Retry } from './stamped-options.ts'
 
@@ -22,7 +22,7 @@ export interface AttemptOptions {
    * The time limit of one attempt. After it, the attempt fails and its signal aborts. Default: no
    * limit.
    */
-  timeout?: Duration | undefined
+  timeout?: DurationInput | undefined
 }
 
 /** Validated `AttemptOptions`. Those of a step override those of its kind field by field. */

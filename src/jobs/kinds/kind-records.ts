@@ -1,5 +1,6 @@
 import type { Backoff, Curve } from '../../core/backoff.ts'
 import { dateFrom } from '../../core/time/instant-text.ts'
+import type { WithoutTemporal } from '../../core/time/temporal.ts'
 import type { Declaration } from '../define/declaration.ts'
 import type { DedupDue } from '../define/dedup-options.ts'
 import { limitsFrom } from '../define/limits.ts'
@@ -11,7 +12,7 @@ import type { DeclarationRow } from './kind-statements.ts'
 /** What workers have published about a kind. Durations are in milliseconds. */
 export interface KindDeclaration {
   /** The constant options, as `defineJob` takes them, without any defaults. */
-  readonly options: StampedOptions
+  readonly options: WithoutTemporal<StampedOptions>
   /** The options that are functions of the input. `dedup` is the dedup key, or an outbox's key. */
   readonly computed: readonly (keyof StampedOptions | 'dedup')[]
   /** Null if the kind has no key, or is an outbox. `key` is absent if it is computed. */
@@ -28,7 +29,7 @@ export interface KindDeclaration {
   } | null
   readonly merge: 'keep' | 'replace' | 'independent' | 'function'
   /** The limits that it declares for its queue. `queues.list` has those in effect. */
-  readonly limits: QueueLimits
+  readonly limits: WithoutTemporal<QueueLimits>
   /** The names of the kinds that are its hooks. */
   readonly hooks: { readonly whenDead?: string; readonly whenCancelled?: string }
   readonly signals: readonly string[]
@@ -78,7 +79,7 @@ function declarationFrom(row: DeclarationRow): KindDeclaration {
   }
 }
 
-export function optionsFrom(settings: Settings): StampedOptions {
+export function optionsFrom(settings: Settings): WithoutTemporal<StampedOptions> {
   const { queue, group, cost, failures, crashes, backoff, expiresAt, expiresAfterMs } = settings
   const options = definedFields({
     queue,
@@ -110,7 +111,13 @@ function keepFrom(ms: number | null | undefined): Keep | undefined {
   return ms === null ? 'forever' : ms
 }
 
-function backoffFrom({ type, baseMs: base, factor, capMs: cap, jitter }: Curve): Backoff {
+function backoffFrom({
+  type,
+  baseMs: base,
+  factor,
+  capMs: cap,
+  jitter,
+}: Curve): WithoutTemporal<Backoff> {
   return type === 'exponential' ? { type, base, factor, cap, jitter } : { type, base, cap, jitter }
 }
 

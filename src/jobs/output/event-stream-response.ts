@@ -3,7 +3,7 @@ import { onAbort } from '../../core/async/signals.ts'
 import { checkOptions } from '../../core/options.ts'
 import { afterRealTime, MAX_TIMER_MS } from '../../core/time/clock.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { ClosedError, InvalidOptionError } from '../../errors.ts'
 import type { FollowOptions } from './follow-events.ts'
 
@@ -12,7 +12,7 @@ export interface EventStreamOptions {
   /** Ends the response, so that the server can shut down. The browser reconnects and resumes. */
   signal?: AbortSignal | undefined
   /** How long the response may be silent before it sends a comment, to stay open. Default `'5s'`. */
-  keepAlive?: Duration | undefined
+  keepAlive?: DurationInput | undefined
 }
 
 /** A request of `node:http`, Express or Fastify. */

@@ -4,7 +4,7 @@ import { isWithoutMessage } from '../../core/contracts/without-message.ts'
 import { checkBoolean, checkOptions } from '../../core/options.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { JobKind } from '../define/kind.ts'
@@ -18,7 +18,7 @@ import { dateOf, documentOf } from '../inspect/records.ts'
 /** Options for `mill.jobs.failures`. */
 export interface FailuresOptions {
   /** How far back to look. Default: `'1h'`. */
-  last?: Duration | undefined
+  last?: DurationInput | undefined
   /** Only failures of this kind. Default: all kinds. */
   kind?: JobKind | string | undefined
   /**

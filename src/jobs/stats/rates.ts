@@ -7,7 +7,7 @@ import { percentilesOf } from '../../core/time/percentiles.ts'
 import type { Percentiles } from '../../core/time/percentiles.ts'
 import { firstStepAt } from '../../core/time/time-ranges.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -18,13 +18,13 @@ import type { RateStep } from './rates-statements.ts'
 /** Options for `mill.jobs.rates`. */
 export interface RatesOptions {
   /** The period to cover, at most 90 days. Default: `'1h'`. */
-  last?: Duration | undefined
+  last?: DurationInput | undefined
   /**
    * The length of an interval: whole minutes, or whole hours if `last` is more than 6 hours.
    * Intervals of whole hours are fast to read, even with hundreds of queues. Default: the shortest
    * of `'1m'`, `'5m'`, `'1h'`, `'6h'` and `'1d'` that results in at most 100 intervals.
    */
-  every?: Duration | undefined
+  every?: DurationInput | undefined
 }
 
 /** Counts per interval, oldest first. The last interval is still in progress. */

@@ -1,5 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
-import { checkInstant } from '../../core/time/instant.ts'
+import { checkInstant, isTime, epochMsOf } from '../../core/time/instant.ts'
+import type { TimeInput } from '../../core/time/instant.ts'
+import { temporalProblemOf } from '../../core/time/temporal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { firstEventSince, streamEnds } from './position-statements.ts'
@@ -13,17 +15,18 @@ import type { Sequencer } from '../publish/sequence.ts'
  * - `'saved'`, `'start'`: at the first event that still exists.
  * - `'end'`: after the last event, so it gets only new ones.
  * - a number: at the event with this offset.
- * - a `Date`: at the first event that was published then or later.
+ * - a time: at the first event that was published then or later.
  */
-export type From = 'saved' | 'start' | 'end' | number | Date
+export type From = 'saved' | 'start' | 'end' | number | TimeInput
 
 /** Checks the option `from`. Throws `InvalidOptionError`. */
 export function checkFrom(from: unknown): From {
   if (from === undefined || from === 'saved') return 'saved'
   if (from === 'start' || from === 'end') return from
   if (typeof from === 'number') return checkOffset('from', from, 1)
-  if (from instanceof Date) return new Date(checkInstant('from', from))
-  throw new InvalidOptionError('from', from, "pass 'saved', 'start', 'end', an offset or a Date")
+  if (isTime(from)) return new Date(checkInstant('from', from))
+  const rule = temporalProblemOf(from) ?? "pass 'saved', 'start', 'end', an offset or a Date"
+  throw new InvalidOptionError('from', from, rule)
 }
 
 export interface PositionOptions {
@@ -42,7 +45,7 @@ export async function positionOf(from: From, options: PositionOptions): Promise<
   await options.sequencer.catchUp()
   const [{ head } = { head: 0 }] = await options.runner.run(streamEnds, { stream: options.stream })
   if (from === 'end') return head
-  if (from instanceof Date) return (await firstSince(from.getTime(), options)) ?? head
+  if (isTime(from)) return (await firstSince(epochMsOf(from), options)) ?? head
   if (from > head + 1) throw offsetBeyondEndError('from', from, { stream: options.stream, head })
   return from - 1
 }

@@ -1,8 +1,9 @@
 import { checkOptions } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { checkInstant } from '../../core/time/instant.ts'
+import { checkInstant, isTime } from '../../core/time/instant.ts'
+import type { TimeInput } from '../../core/time/instant.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { trimEvents } from './admin-statements.ts'
@@ -15,7 +16,7 @@ export interface TrimOptions {
    * Where to trim. An offset deletes the events before it. A `Date`, or an age such as `'7d'`,
    * deletes the events before the first one that was published at or after that time.
    */
-  before: number | Date | Exclude<Duration, number>
+  before: number | TimeInput | Exclude<DurationInput, number>
 }
 
 /** The result of `mill.streams.trim`. */
@@ -52,8 +53,9 @@ interface Cutoff {
 function cutoffOf(options: TrimOptions, now: number): Cutoff {
   const { before } = checkOptions('trim()', options, ['before'])
   if (typeof before === 'number') return { before: checkOffset('before', before, 1), since: null }
-  const since =
-    before instanceof Date ? checkInstant('before', before) : now - checkDuration('before', before)
+  const since = isTime(before)
+    ? checkInstant('before', before)
+    : now - checkDuration('before', before)
   return { before: null, since: instantText(since) }
 }
 

@@ -3,7 +3,7 @@ import { checkOptions } from '../../core/options.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { prepareJob } from '../../jobs/enqueue/new-job.ts'
 import { checkId } from '../../jobs/inspect/list/filter.ts'
@@ -28,7 +28,7 @@ export interface ReplayOptions {
    */
   middleware?: readonly Middleware[] | undefined
   /** How long the handler may take, in real time. Default: 30 seconds. */
-  timeout?: Duration | undefined
+  timeout?: DurationInput | undefined
 }
 
 interface Replay {

@@ -1,6 +1,6 @@
 import { checkBoolean } from '../../core/options.ts'
 import { checkDuration } from '../../core/time/duration.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JobKind, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
 import { checkCount } from '../../jobs/define/limits.ts'
@@ -62,7 +62,7 @@ export interface Batching {
    * How long the first job may wait for the batch to fill, at most one minute. Default: 0, so a
    * batch contains the jobs that are already due.
    */
-  within?: Duration | undefined
+  within?: DurationInput | undefined
   /** Whether all jobs of a batch must have the same queue and group. Default: `false`. */
   perGroup?: boolean | undefined
 }

@@ -1,5 +1,5 @@
 import { checkBoolean, checkInteger, checkOptions } from '../../core/options.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { checkLeaseDuration } from '../../core/time/duration.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -22,7 +22,7 @@ export interface ClaimOptions<Kinds extends readonly JobKind[]> {
    */
   limit?: number | undefined
   /** How long the jobs are reserved for you. At most 24 days. Default: the `lease` of each job. */
-  lease?: Duration | undefined
+  lease?: DurationInput | undefined
   /**
    * If `true`, all methods of the handle return `false` once the lease has expired. Default:
    * `false`, so you can still complete or retry the job until a worker or a later claim recovers it.

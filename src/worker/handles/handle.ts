@@ -1,5 +1,5 @@
 import { checkOptions } from '../../core/options.ts'
-import type { Duration } from '../../core/time/duration.ts'
+import type { DurationInput } from '../../core/time/duration.ts'
 import { checkLeaseDuration, checkDuration } from '../../core/time/duration.ts'
 import type { TraceContext } from '../../core/contracts/tracing.ts'
 import type { CarryOf, JobKind, NameOf, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
@@ -82,7 +82,7 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
    * if it has reached its failure limit. If `error` is a `RateLimited`, the run does not fail and a
    * hold is set, as in a worker.
    */
-  retry(options?: { delay?: Duration | undefined; error?: unknown }): Promise<boolean>
+  retry(options?: { delay?: DurationInput | undefined; error?: unknown }): Promise<boolean>
   /** Makes the job dead immediately, however many retries it has left. */
   fail(error: unknown): Promise<boolean>
   /** Ends this run, and runs the job again later. This does not count as a failure. */
@@ -96,7 +96,7 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
    * Renews the lease, so that it expires `extend` from now. The default is its length at the claim.
    * Returns `false` if the lease has expired.
    */
-  heartbeat(extend?: Duration): Promise<boolean>
+  heartbeat(extend?: DurationInput): Promise<boolean>
 }
 
 /**

@@ -1,4 +1,5 @@
-import { isTimestamp, parseDurationText } from '../../core/time/duration.ts'
+import { isTimestamp, millisecondsOf } from '../../core/time/duration.ts'
+import { temporalProblemOf } from '../../core/time/temporal.ts'
 import { describeValue } from '../../errors.ts'
 
 // Delays often come from another service's response. They are corrected instead of rejected, because every job of a
@@ -15,12 +16,14 @@ export interface Delay {
 
 /** Reads a duration, and never throws. A timestamp, or one above `maxMs`, counts as 7 days. */
 export function readDelay(value: unknown, maxMs: number): Delay {
-  const ms = typeof value === 'string' ? parseDurationText(value) : value
-  if (typeof ms !== 'number' || Number.isNaN(ms)) {
+  const ms = millisecondsOf(value)
+  if (ms === undefined || Number.isNaN(ms)) {
     const shown = value instanceof Date ? String(value) : describeValue(value)
+    const warning = `the delay ${shown} is not readable, and counts as 30 seconds`
+    const problem = temporalProblemOf(value)
     return {
       ms: DEFAULT_DELAY_MS,
-      warning: `the delay ${shown} is not readable, and counts as 30 seconds`,
+      warning: problem === undefined ? warning : `${warning}: ${problem}`,
     }
   }
   if (ms <= maxMs && !isTimestamp(value)) return { ms: Math.max(0, Math.ceil(ms)) }

@@ -1,6 +1,6 @@
 import ms from 'ms'
 import { checkOptions } from '../../core/options.ts'
-import { checkInstant } from '../../core/time/instant.ts'
+import { checkInstant, isTime } from '../../core/time/instant.ts'
 import { checkName } from '../../core/names.ts'
 import { validate } from '../../core/schema.ts'
 import { InvalidOptionError, describeValue, WaitTimeoutError } from '../../errors.ts'
@@ -23,7 +23,7 @@ export function prepareSleep(workflow: Workflow, [name, until]: readonly unknown
   if (until === undefined) throw new InvalidOptionError('until', until, NAME_FIRST)
   const checked = checkName('step name', name)
   const { value: end = null, invalid } = tryRead(() =>
-    until instanceof Date
+    isTime(until)
       ? checkInstant('until', until)
       : workflow.host.services.clock.now() + checkWaitDuration('until', until),
   )

@@ -20,6 +20,7 @@ import { listing } from '../list/listing.ts'
 import { queueFields } from '../../../core/stored-queue.ts'
 import { toPlainArrayLiteral } from '../../../core/array-literal.ts'
 import { checkInstant } from '../../../core/time/instant.ts'
+import type { TimeInput } from '../../../core/time/instant.ts'
 import { ANY_KIND, closeDecision, openJobDecision } from '../../../journal/job-decisions.ts'
 import type { OpenParams } from '../../../journal/job-decisions.ts'
 
@@ -118,7 +119,7 @@ export interface JobDecision extends DecisionOptions {
    * For a change made in multiple calls, the time at which the first began. The calls then share
    * one record.
    */
-  since?: Date | undefined
+  since?: TimeInput | undefined
 }
 
 const RECORDED_TYPES: readonly JobDecisionWhat[] = [

@@ -1,10 +1,11 @@
-import type { Duration } from '../../../core/time/duration.ts'
+import type { DurationInput } from '../../../core/time/duration.ts'
 import type { RecordedError } from '../../../core/recorded-error.ts'
 import type { ErrorKey } from '../dead/error-key.ts'
 import type { DeadJob, JobKind, JobRecord, PendingJob, InputOf } from '../../define/kind.ts'
 import type { DeadReason, JobState } from '../../job.ts'
 import type { InputPattern } from './input-pattern.ts'
 import type { JsonText } from '../../../core/json-text.ts'
+import type { TimeInput } from '../../../core/time/instant.ts'
 
 /**
  * A job without its input, carry, attachment, result and error stack, as listed with
@@ -116,15 +117,15 @@ export interface JobFilter<K extends JobKind = JobKind> {
    */
   waiting?: Waiting | readonly Waiting[] | undefined
   /** Only jobs enqueued after this time. If few match, the server scans all completed jobs. */
-  createdAfter?: Date | undefined
+  createdAfter?: TimeInput | undefined
   /** Only jobs enqueued before this time. If few match, the server scans all completed jobs. */
-  createdBefore?: Date | undefined
+  createdBefore?: TimeInput | undefined
   /** Only jobs that ended after this time. If few match, the server scans all completed jobs. */
-  finishedAfter?: Date | undefined
+  finishedAfter?: TimeInput | undefined
   /** Only jobs that ended before this time. If few match, the server scans all completed jobs. */
-  finishedBefore?: Date | undefined
+  finishedBefore?: TimeInput | undefined
   /** Only jobs with a run that failed or was lost after this time. The server scans all jobs that match the other fields. */
-  failedAfter?: Date | undefined
+  failedAfter?: TimeInput | undefined
   /** Only dead jobs with one of these reasons. A workflow that failed because a step or child gave up counts as `'gave-up'`. */
   cause?: DeadReason | readonly DeadReason[] | undefined
   /** Only dead jobs that are acknowledged, themselves or through their workflow. With `false`, only the other dead jobs. */
@@ -185,12 +186,12 @@ export interface JobListOptions extends ListOptions {
    * Starts the list at this time: with the jobs enqueued before it, or after it if the oldest come
    * first. It uses the timestamps in the ids. Default: the start of the list.
    */
-  from?: Date | undefined
+  from?: TimeInput | undefined
   /**
    * A time limit for each page. When it is reached, the page contains the jobs found so far, which
    * may be fewer than `limit`, and `next` continues from there. Default: no limit.
    */
-  within?: Duration | undefined
+  within?: DurationInput | undefined
   /**
    * Searches `createdAfter`, `createdBefore` and `finishedBefore` by the timestamps in the ids,
    * which is fast even among millions of jobs. It misses jobs with a custom `id` if that was
@@ -226,7 +227,7 @@ export interface DeadListOptions extends Pick<ListOptions, 'limit' | 'cursor' | 
    * A time limit for each page. When it is reached, the page contains the jobs found so far, which
    * may be fewer than `limit`, and `next` continues from there. Default: no limit.
    */
-  within?: Duration | undefined
+  within?: DurationInput | undefined
 }
 
 /** Why a pending job waits. Filters and counts distinguish `suspended` workflows from other `paused` jobs. Filters also select `refused` jobs. */

@@ -3,7 +3,7 @@ import { checkOptions } from '../../../core/options.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import { pauseBriefly } from '../../../core/async/closed.ts'
 import { checkDuration } from '../../../core/time/duration.ts'
-import type { Duration } from '../../../core/time/duration.ts'
+import type { DurationInput } from '../../../core/time/duration.ts'
 import { isId } from '../../../core/id.ts'
 import { runDetached } from '../../../core/async/run-detached.ts'
 import { anySignal, onAbort, untilAborted } from '../../../core/async/signals.ts'
@@ -31,7 +31,7 @@ import { reportOutage } from '../../../database/connections/outage-log.ts'
 /** Options for `mill.jobs.wait`. */
 export interface WaitOptions {
   /** How long to wait before rejecting with `WaitTimeoutError`. Default: no limit. */
-  timeout?: Duration | undefined
+  timeout?: DurationInput | undefined
   /** Aborts the wait and rejects with its reason. The job continues. */
   signal?: AbortSignal | undefined
 }
