@@ -1,6 +1,6 @@
 import { memberOf } from './core/contracts/command-target.ts'
 import { checkName } from './core/names.ts'
-import { coerceBoolean } from './core/options.ts'
+import { coerceBoolean, rejectTimeAsOptions } from './core/options.ts'
 import { createEngine } from './database/connect.ts'
 import type { Database } from './database/connect.ts'
 import { copyDirectory, undoCopy } from './database/copy/copy-directory.ts'
@@ -132,6 +132,7 @@ export interface Migrations extends AsyncDisposable {
  * ```
  */
 export function migrations(database: Database, options: MigrationsOptions = {}): Migrations {
+  rejectTimeAsOptions('migrations()', options, ['schema', 'prefix'])
   return new DefaultMigrations(
     database,
     createNamespace(options.schema, options.prefix, memberOf(options)),
@@ -150,6 +151,7 @@ class DefaultMigrations implements Migrations {
   }
 
   async up(options: UpOptions = {}): Promise<Migrated> {
+    rejectTimeAsOptions('up()', options, ['late', 'onWait', 'distribute', 'partitions'])
     const { onWait, partitions } = options
     const distribute = coerceBoolean(options.distribute)
     if (onWait !== undefined && typeof onWait !== 'function')
@@ -185,11 +187,13 @@ class DefaultMigrations implements Migrations {
   }
 
   async grants(role: string, options: GrantOptions = {}): Promise<readonly string[]> {
+    rejectTimeAsOptions('grants()', options, ['dryRun'])
     if (coerceBoolean(options.dryRun)) return grantStatements(this.#namespace, role)
     return grantRole(await this.#connected(), this.#namespace, role)
   }
 
   async label(environment: string, options: LabelOptions = {}): Promise<Labelled> {
+    rejectTimeAsOptions('label()', options, ['dryRun'])
     const dryRun = coerceBoolean(options.dryRun)
     checkName('environment', environment)
     const session = await this.#connected()

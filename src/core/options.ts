@@ -19,7 +19,7 @@ export function checkOptions(
   options: unknown,
   known: readonly string[],
 ): RawOptions {
-  if (isDateOrTemporal(options)) throw timeAsOptionsError(where, options, known)
+  rejectTimeAsOptions(where, options, known)
   if (!isRecord(options)) {
     throw new InvalidOptionError(
       where,
@@ -39,13 +39,15 @@ export function checkOptions(
   return options
 }
 
-function timeAsOptionsError(
+/** A Date or a Temporal value would count as no options, so a job for tomorrow would run now. */
+export function rejectTimeAsOptions(
   where: string,
-  time: unknown,
+  options: unknown,
   known: readonly string[],
-): InvalidOptionError {
-  const rule = `expected an object, not a time or a duration. Pass it as one of the options: ${known.join(', ')}.`
-  return new InvalidOptionError(where, time, rule)
+): void {
+  if (!isDateOrTemporal(options)) return
+  const rule = `expected an object, not a time or a duration. The options are: ${known.join(', ')}.`
+  throw new InvalidOptionError(where, options, rule)
 }
 
 /** Checks a boolean option, which is false if it is left out. Throws `InvalidOptionError`. */

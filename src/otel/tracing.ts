@@ -11,6 +11,7 @@ import type {
   TracedRun,
   Tracing,
 } from '../core/contracts/tracing.ts'
+import { rejectTimeAsOptions } from '../core/options.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { commonAttributes, commonValue, SCHEMA_URL, spanName } from './attributes.ts'
 import { createInstruments } from './instruments.ts'
@@ -47,6 +48,7 @@ export interface TracingOptions {
  * ```
  */
 export function tracing(options: TracingOptions = {}): Tracing {
+  rejectTimeAsOptions('tracing()', options, ['parent', 'settle'])
   for (const [name, value] of Object.entries(options)) {
     if (name !== 'parent' && name !== 'settle') {
       throw new InvalidOptionError(name, value, 'tracing() has the options parent and settle.')

@@ -31,6 +31,7 @@ import { ineffectiveOptions } from './option-warnings.ts'
 import type { BatchHandler } from './batch/batch-handler.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
+import { rejectTimeAsOptions } from '../core/options.ts'
 
 /**
  * Claims and runs jobs of the kinds that it has handlers for. Create one with `mill.worker()`.
@@ -324,6 +325,7 @@ export class JobWorker implements Worker<string> {
   }
 
   stop(options: { grace?: DurationInput | undefined } = {}): Promise<void> {
+    rejectTimeAsOptions('stop()', options, ['grace'])
     const { grace } = options
     const graceMs =
       grace === undefined ? this.#options.graceMs : checkDuration('grace', grace, { zero: true })
@@ -333,7 +335,9 @@ export class JobWorker implements Worker<string> {
     return this.#stopping
   }
 
-  async run({ signal, until }: RunOptions = {}): Promise<void> {
+  async run(options: RunOptions = {}): Promise<void> {
+    rejectTimeAsOptions('run()', options, ['signal', 'until'])
+    const { signal, until } = options
     if (until !== undefined && until !== 'idle')
       throw new InvalidOptionError('until', until, "pass 'idle', or leave it out")
     if (signal?.aborted === true) {

@@ -107,7 +107,7 @@ function definedFields<T extends object>(fields: T): Partial<T> | undefined {
   return Object.keys(defined).length === 0 ? undefined : defined
 }
 
-function keepFrom(ms: number | null | undefined): Keep | undefined {
+function keepFrom(ms: number | null | undefined): WithoutTemporal<Keep> | undefined {
   return ms === null ? 'forever' : ms
 }
 

@@ -95,7 +95,7 @@ async function limitGroup(name: GroupName, { mill, output, change }: Context): P
   const { perGroup = {}, ...ofQueue } = (await findQueue(mill, queue))?.limits?.effective ?? {}
   const record = await readGroup(mill, name)
   warnIfIdle(queue, record)
-  let override = record.override ?? {}
+  let override: Limits = record.override ?? {}
   if (change !== undefined) {
     const before = { ...perGroup, ...override }
     override = without(undefined, { ...(!change.isReset && override), ...change.own })
