@@ -190,20 +190,13 @@ test('after the move to a new kind, signals and cancels reach both kinds, and a 
   }
 })
 
-test.each([
-  { isCancelled: false, expiry: 'later' },
-  { isCancelled: true, expiry: 'earlier' },
-] as const)(
-  'a reminder that is moved earlier has the $expiry expiry (cancelled first: $isCancelled)',
-  async ({ isCancelled, expiry }) => {
-    await using t = await setup()
-    const remind = loadCode(['docs/guide/dedup-and-merging.md', "defineJob('remind'"]).get('remind')
-    const starts = { earlier: new Date('2100-01-01'), later: new Date('2100-01-08') }
-    const plan = (expires: Date) =>
-      t.mill.enqueue(remind, { meeting: 'a' }, { at: new Date(+expires - 60_000), expires })
-    await plan(starts.later)
-    if (isCancelled) await t.mill.jobs.cancel({ kind: 'remind', dedupKey: 'a' })
-    const { id } = await plan(starts.earlier)
-    expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', expiresAt: starts[expiry] })
-  },
-)
+test('a reminder that is moved earlier has the earlier expiry', async () => {
+  await using t = await setup()
+  const remind = loadCode(['docs/guide/dedup-and-merging.md', "defineJob('remind'"]).get('remind')
+  const plan = (expires: Date) =>
+    t.mill.enqueue(remind, { meeting: 'a' }, { at: new Date(+expires - 60_000), expires })
+  const { id } = await plan(new Date('2100-01-08'))
+  const expiresAt = new Date('2100-01-01')
+  await plan(expiresAt)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', expiresAt })
+})

@@ -223,7 +223,9 @@ begin
     after.queue := pending.queue;
     after.lease_ms := pending.lease_ms;
     after.priority := least(before.priority, pending.priority);
-    if before.expires_at is not null then
+    if mode ->> 'due' = 'new' then
+      after.expires_at := pending.expires_at;
+    elsif before.expires_at is not null then
       after.expires_at := case when pending.expires_at is not null then greatest(before.expires_at, pending.expires_at) end;
     end if;
     after.failures := 0;

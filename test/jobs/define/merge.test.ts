@@ -75,6 +75,29 @@ test.each<readonly [what: string, first: EnqueueOptions, second: EnqueueOptions,
   expect(await waiting(t)).toMatchObject([{ n: 2, ...row }])
 })
 
+test.each([
+  ['9s', '5s', 5, 9],
+  [undefined, '5s', 5, null],
+  ['9s', undefined, null, null],
+] as const)(
+  "due: 'new' replaces the expiry %s by %s, unless a function merges the inputs",
+  async (first, expires, afterReplacement, afterMerge) => {
+    await using t = await manualSetup()
+    const options = { expires, dedup: { key: 'k', due: 'new' } } as const
+    const enqueues = [
+      [() => t.mill.enqueue(replaced, { n: 2 }, options), afterReplacement],
+      [() => t.mill.enqueueMany(replaced, [{ n: 2 }, { n: 3 }], options), afterReplacement],
+      [() => t.mill.enqueue(added, { n: 2 }, options), afterMerge],
+    ] as const
+    for (const [enqueue, expected] of enqueues) {
+      const { id } = await t.mill.enqueue(replaced, { n: 1 }, { expires: first })
+      await enqueue()
+      expect(await waiting(t)).toMatchObject([{ expires: expected }])
+      await t.mill.jobs.cancel(id)
+    }
+  },
+)
+
 test('all other options are those of the latest job', async () => {
   await using t = await setup()
   await t.mill.enqueue(replaced, { n: 1 }, { retry: { failures: 2 }, lease: '10s' })
