@@ -23,6 +23,10 @@ export interface Times {
 // A start this close to the registration means "now": `new Date()` is evaluated earlier, and on another clock.
 const START_TOLERANCE_MS = 60_000
 
+export function isFutureStart(startAt: number, now: number): boolean {
+  return startAt > now + START_TOLERANCE_MS
+}
+
 /** The times of a schedule that has not fired. A start before it existed only anchors them. */
 export function firstTimes(
   { timing, startAt }: ScheduleSettings,
@@ -84,7 +88,7 @@ function movesStart(startAt: number | null, row: ScheduleRow, now: number): bool
   if (startAt === null || startAt === row.start_at || hasFired(row)) return false
   // A boot that computes its start, such as next midnight, must not drop a time that is due. A caller may correct a new one.
   const isNew = (row.created_at ?? -Infinity) >= now - START_TOLERANCE_MS
-  return !isDue(row, now) || (isNew && startAt > now + START_TOLERANCE_MS)
+  return !isDue(row, now) || (isNew && isFutureStart(startAt, now))
 }
 
 function afterNewPattern(

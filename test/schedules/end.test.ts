@@ -141,6 +141,47 @@ test('neither a start after the end nor a new zone disturbs a schedule that has 
   expect(await t.work()).toEqual([6])
 })
 
+test.each([
+  ['the same count', { maxJobs: 2 }, { maxJobs: 2 }],
+  ['a later end', { endAt: at(2) }, { endAt: at(7.5) }],
+])(
+  'a future start of an ended schedule throws until it is removed: %s',
+  async (_title, first, second) => {
+    await using t = await setup()
+    const hourly = { kind, every: '1h', overlap: 'allow' } as const
+    await t.mill.schedule('s', { ...hourly, ...first, startAt: at(1) })
+    await t.work('5h')
+    const before = await t.mill.schedules.list()
+    const restart = () =>
+      t.mill.schedule('s', { ...hourly, ...second, startAt: at(6.5), queue: 'other' })
+    await expect(restart()).rejects.toThrow(InvalidOptionError)
+    await expect(restart()).rejects.toThrow(/startAt.*has ended.*schedules\.remove\("s"\)/)
+    expect(await t.mill.schedules.list()).toEqual(before)
+    await t.mill.schedules.remove('s')
+    await restart()
+    expect(await t.work()).toEqual([1, 2, 6.5, 7.5])
+  },
+)
+
+test('a boot may register an ended schedule with its start, now, or a start after its end', async () => {
+  await using t = await setup()
+  const options = { kind, every: '1h', overlap: 'allow', maxJobs: 2 } as const
+  await t.mill.schedule('s', { ...options, startAt: at(1) })
+  await t.work('5h')
+  // The clock of the application may be ahead.
+  for (const startAt of [at(1), at(5), at(5.01), undefined])
+    await t.mill.schedule('s', { ...options, startAt })
+  await t.mill.schedule('s', { ...options, startAt: at(12), endAt: at(3) })
+  expect(await t.work()).toEqual([1, 2])
+})
+
+test('a schedule that has ended without a job takes a new start', async () => {
+  await using t = await setup()
+  await t.mill.schedule('s', { kind, every: '1d', endAt: at(-1) })
+  await t.mill.schedule('s', { kind, every: '1d', startAt: at(3), maxJobs: 1 })
+  expect(await t.work()).toEqual([3])
+})
+
 test('the earlier of the two ends applies', async () => {
   await using t = await setup()
   await t.mill.schedule('count', { kind, every: '1h', maxJobs: 1, endAt: at(5) })
