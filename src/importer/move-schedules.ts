@@ -77,8 +77,10 @@ export function stayingReport({ name, from }: OldSchedule, why: string): Schedul
 }
 
 function isSame(row: ScheduleRow, { isUnnamed }: OldSchedule, own: Registration): boolean {
-  const hasSameTiming =
-    row.cron === own.cron && row.timezone === own.timezone && row.every_ms === own.every_ms
+  // An earlier release may have imported the schedule in a form that a registration now refuses.
+  const cron = row.cron === null ? null : unambiguousCron(row.cron)
+  const zone = row.timezone === null ? null : unambiguousZone(row.timezone)
+  const hasSameTiming = cron === own.cron && zone === own.timezone && row.every_ms === own.every_ms
   return row.kind === own.kind && (isUnnamed !== true || hasSameTiming)
 }
 

@@ -255,6 +255,8 @@ test.each<readonly [object, object]>([
   ],
   [{ cron: '*/5 * * * * *', options: { precision: 'second' } }, { next: now + 5_000 }],
   [{ cron: '0 12 * * ? *' }, { registration: { cron: '0 12 * * * *' }, next: today('06:12') }],
+  [{ cron: '0 9 ? * 1' }, { registration: { cron: '0 9 * * 1' } }],
+  [{ timezone: 'EST' }, { registration: { timezone: 'America/Panama' } }],
   [{ cron: '0 9 */2 * 1' }, { registration: { cron: '0 9 1-31/2 * 1', skips_overlap: false } }],
   [
     { timezone: 'BST' },

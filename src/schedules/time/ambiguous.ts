@@ -21,6 +21,15 @@ export function refuseAmbiguousCron(pattern: string, canParse: (text: string) =>
       `"?" is only for the day or the weekday.${isOfAws ? aws : ''}${canParse(own) ? any : ''}`,
     )
   }
+  if (hasQuartzWeekday(fields) && canParse(pattern)) {
+    const weekday = fields.at(-1) ?? ''
+    const named = fields.with(-1, fromQuartzWeekday(weekday)).join(' ')
+    // Quartz has no weekday 0.
+    const quartz = weekday.includes('0') ? '' : ` For the days of Quartz, write '${named}'.`
+    refuse(
+      `beside "?", a weekday must be a name, because 1 is Sunday in Quartz but Monday in Spring.${quartz} To count Monday as 1, write '${own}'.`,
+    )
+  }
   if (differsFromCrontab(pattern) && canParse(pattern)) {
     refuse(
       `it can mean that both the day and the weekday match, or that either does. For both, as in crontab, write '${withBothDays(pattern)}'. For either, write '${own}'.`,
@@ -31,9 +40,10 @@ export function refuseAmbiguousCron(pattern: string, canParse: (text: string) =>
 /** A pattern with the same times that a registration accepts. */
 export function unambiguousCron(pattern: string): string {
   const fields = fieldsOf(pattern)
-  if (!fields.some(hasStrayQuestionMark)) return withEitherDay(pattern)
+  const isOfQuartz = hasQuartzWeekday(fields)
+  if (!isOfQuartz && !fields.some(hasStrayQuestionMark)) return withEitherDay(pattern)
   const replaced = fields.map((field, index) =>
-    hasStrayQuestionMark(field, index, fields) ? field.replaceAll('?', '*') : field,
+    isOfQuartz || hasStrayQuestionMark(field, index, fields) ? field.replaceAll('?', '*') : field,
   )
   return withEitherDay(replaced.join(' '))
 }
@@ -48,20 +58,33 @@ function hasStrayQuestionMark(
 
 const WEEKDAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
 
-// AWS counts Sunday as 1, and a lone L is its last weekday. A number after # or / is no weekday.
-function fromAws(fields: readonly string[]): string {
-  const weekday = (fields[4] ?? '')
-    .replace(/^L$/i, '7')
-    .replace(/(?<![#/])\d/g, (digit) => WEEKDAYS[Number(digit) - 1] ?? digit)
-    .replace(/^([a-z]{3})\//i, '$1-SAT/')
-  return [...fields.slice(0, 4), weekday].join(' ').replaceAll('?', '*')
+// A number after # or / is no weekday.
+const WEEKDAY_NUMBER = /(?<![#/\d])\d+/g
+
+function hasQuartzWeekday(fields: readonly string[]): boolean {
+  return fields.at(-3) === '?' && fields.at(-1)?.match(WEEKDAY_NUMBER) !== null
 }
 
-/** Returns the zone. Throws `InvalidOptionError` for an abbreviation that is no IANA name. */
+// Quartz and AWS count Sunday as 1, and a lone L is their last weekday.
+function fromQuartzWeekday(field: string): string {
+  return field
+    .replace(/^L$/i, '7')
+    .replace(WEEKDAY_NUMBER, (number) => WEEKDAYS[Number(number) - 1] ?? number)
+    .replace(/^([a-z]{3})\//i, '$1-SAT/')
+}
+
+function fromAws(fields: readonly string[]): string {
+  return [...fields.slice(0, 4), fromQuartzWeekday(fields[4] ?? '')].join(' ').replaceAll('?', '*')
+}
+
+/** Returns the zone. Throws `InvalidOptionError` for an abbreviation that often means another zone. */
 export function refuseAmbiguousZone(zone: string): string {
   const [own, other] = ABBREVIATIONS.get(zone.toUpperCase()) ?? []
   if (own === undefined) return zone
-  const text = `it is no IANA name, and systems disagree on such abbreviations. Write ${other === undefined ? '' : `'${other}' if you mean that zone, or `}'${own}', which is what JavaScript takes it for.`
+  const cause = /^[EM]ST$/i.test(zone)
+    ? 'it has no daylight saving time'
+    : 'it is no IANA name, and systems disagree on such abbreviations'
+  const text = `${cause}. Write ${other === undefined ? '' : `'${other}' if you mean that zone, or `}'${own}', which is what JavaScript takes it for.`
   throw asRefusal('ambiguous-timezone', new InvalidOptionError('timezone', zone, text))
 }
 
@@ -70,7 +93,8 @@ export function unambiguousZone(zone: string): string {
   return ABBREVIATIONS.get(zone.toUpperCase())?.[0] ?? zone
 }
 
-// `Intl` accepts these names from Java. Each has the zone that `Intl` takes it for, and any other common meaning.
+// `Intl` accepts these names from Java, and `EST` and `MST` from IANA.
+// Each has the zone that `Intl` takes it for, and any other common meaning.
 const ABBREVIATIONS: ReadonlyMap<string, readonly [own: string, other?: string]> = new Map([
   ['ACT', ['Australia/Darwin', 'America/Rio_Branco']],
   ['AET', ['Australia/Sydney']],
@@ -85,10 +109,12 @@ const ABBREVIATIONS: ReadonlyMap<string, readonly [own: string, other?: string]>
   ['CTT', ['Asia/Shanghai']],
   ['EAT', ['Africa/Nairobi']],
   ['ECT', ['Europe/Paris', 'America/Guayaquil']],
+  ['EST', ['America/Panama', 'America/New_York']],
   ['IET', ['America/Indiana/Indianapolis']],
   ['IST', ['Asia/Kolkata', 'Asia/Jerusalem']],
   ['JST', ['Asia/Tokyo']],
   ['MIT', ['Pacific/Apia']],
+  ['MST', ['America/Phoenix', 'America/Denver']],
   ['NET', ['Asia/Yerevan']],
   ['NST', ['Pacific/Auckland', 'America/St_Johns']],
   ['PLT', ['Asia/Karachi']],

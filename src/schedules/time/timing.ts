@@ -175,8 +175,18 @@ function readZone(timezone: unknown): string {
   throw new InvalidOptionError(
     'timezone',
     timezone,
-    "this machine does not know the time zone. Pass one of the IANA names, like 'Europe/Berlin'.",
+    `this machine does not know the time zone. Pass one of the IANA names, like 'Europe/Berlin'.${offsetAdvice(timezone)}`,
   )
+}
+
+// The sign of `UTC+2` has the opposite meaning in POSIX, so the advice names the direction.
+function offsetAdvice(timezone: unknown): string {
+  if (typeof timezone !== 'string') return ''
+  const [, sign, hours, minutes = '00'] =
+    /^(?:UTC|GMT) ?([+-])([01]?\d)(?::?([0-5]\d))?$/i.exec(timezone) ?? []
+  if (hours === undefined) return ''
+  const direction = sign === '+' ? 'ahead of' : 'behind'
+  return ` For a fixed offset ${direction} UTC, without daylight saving time, write '${sign}${hours.padStart(2, '0')}:${minutes}'.`
 }
 
 const MAX_ZONE_LENGTH = 100

@@ -42,6 +42,11 @@ test.each([
   ['0 6 ? * 6L *', '0 6 * * FRIL', ['01-25T06:00', '02-22T06:00']],
   ['0 6 ? * 3#2 *', '0 6 * * TUE#2', ['01-08T06:00', '02-12T06:00']],
   ['0 6 ? * 4/2 *', '0 6 * * WED-SAT/2', ['01-02T06:00', '01-04T06:00']],
+  ['0 0 9 ? * 2-6', '0 0 9 ? * MON-FRI', ['01-01T09:00', '01-02T09:00']],
+  ['0 0 9 ? * 6L', '0 0 9 ? * FRIL', ['01-25T09:00', '02-22T09:00']],
+  ['0 0 9 ? * 6#3', '0 0 9 ? * FRI#3', ['01-18T09:00', '02-15T09:00']],
+  ['0 9 ? * 1,FRI', '0 9 ? * SUN,FRI', ['01-04T09:00', '01-06T09:00']],
+  ['0 0 9 ? * 0-1', '0 0 9 * * 0-1', ['01-06T09:00', '01-07T09:00']],
   ['0 9 */1 * 1-5', '0 9 */1 * +1-5', ['01-01T09:00', '01-02T09:00']],
   ['0 9 */2 * MON', '0 9 */2 * +MON', ['01-07T09:00', '01-21T09:00']],
   ['0 0 9 13 * */2', '0 0 9 13 * +*/2', ['01-13T09:00', '04-13T09:00']],
@@ -52,6 +57,8 @@ test.each([
 
 test.each([
   ['0 12 * * ? *', '0 12 * * * *'],
+  ['0 0 9 ? * 2-6', '0 0 9 * * 2-6'],
+  ['0 0 9 ? ? 6#3', '0 0 9 * * 6#3'],
   ['0 ? * * *', '0 * * * *'],
   ['0 9 */1 * 1-5', '0 9 1-31/1 * 1-5'],
   ['0 9 */10,3 * */3', '0 9 1-31/10,3 * 0-6/3'],
@@ -63,18 +70,23 @@ test.each([
   )
 })
 
-test.each(['0 30 12 * * ?', '0 30 12 ? * MON-FRI', '0 9 ? * 1', '0 9 */2 * *', '@weekly'])(
-  '%s is accepted',
-  (cron) => {
-    expect(readTiming({ cron })).toMatchObject({ cron: unambiguousCron(cron) })
-  },
-)
+test.each([
+  '0 30 12 * * ?',
+  '0 30 12 ? * MON-FRI',
+  '0 9 ? * FRI#2',
+  '0 9 ? * */2',
+  '0 9 * * 1',
+  '0 9 */2 * *',
+  '@weekly',
+])('%s is accepted', (cron) => {
+  expect(readTiming({ cron })).toMatchObject({ cron: unambiguousCron(cron) })
+})
 
-test('of the abbreviations that Node knows, only IANA names are accepted', () => {
+test('of the abbreviations that Node knows, only unambiguous IANA names are accepted', () => {
   const letters = Array.from({ length: 26 }, (_, index) => String.fromCodePoint(65 + index))
   const known = letters.flatMap((a) => letters.map((b) => `${a}${b}T`)).filter(isZone)
   const accepted = known.filter((timezone) => adviceFor({ cron: '@daily', timezone }).length === 0)
-  expect(accepted).toEqual(['CET', 'EET', 'EST', 'GMT', 'HST', 'MET', 'MST', 'UCT', 'WET'])
+  expect(accepted).toEqual(['CET', 'EET', 'GMT', 'HST', 'MET', 'UCT', 'WET'])
   for (const timezone of known) {
     const own = readTiming({ cron: '0 9 1 1,7 *', timezone: unambiguousZone(timezone) })
     expect(timesOf(own, 2)).toEqual(timesOf({ type: 'cron', cron: '0 9 1 1,7 *', timezone }, 2))
@@ -84,8 +96,38 @@ test('of the abbreviations that Node knows, only IANA names are accepted', () =>
 test.each([
   ['BST', ['Europe/London', 'Asia/Dhaka']],
   ['pst', ['America/Los_Angeles']],
+  ['EST', ['America/New_York', 'America/Panama']],
+  ['mst', ['America/Denver', 'America/Phoenix']],
+  ['UTC+2', ['+02:00']],
+  ['GMT-0330', ['-03:30']],
 ])('the error for the zone %s advises %j', (timezone, advised) => {
   expect(adviceFor({ cron: '@daily', timezone })).toEqual(advised)
+  for (const zone of advised) expect(adviceFor({ cron: '@daily', timezone: zone })).toEqual([])
+})
+
+test('a fixed offset that an error advises is ahead of UTC', () => {
+  expect(timesOf(readTiming({ cron: '0 9 * * *', timezone: '+02:00' }), 1)).toEqual(['01-01T07:00'])
+})
+
+test.each([
+  ['*/90 * * * *', '90m'],
+  ['0/90 * * * * *', '90s'],
+  ['0 */36 * * *', '36h'],
+  ['0 0 */45 * *', '45d'],
+  ['0 0 1 */18 *', '18mo'],
+])('the error for %s advises the interval %s', (cron, every) => {
+  expect(() => readTiming({ cron })).toThrow(`every: '${every}' or the pattern '@every ${every}'`)
+  expect(readTiming({ cron: `@every ${every}` })).toEqual(readTiming({ every }))
+})
+
+test.each([
+  ['0 9 * * * Europe/Berlin', '0 9 * * *', 'Europe/Berlin'],
+  ['0 9 ? * MON UTC', '0 9 ? * MON', 'UTC'],
+  ['0 0 9 * * * Asia/Tokyo', '0 0 9 * * *', 'Asia/Tokyo'],
+  ['@daily Asia/Tokyo', '@daily', 'Asia/Tokyo'],
+  ['CRON_TZ=Asia/Tokyo 0 9 * * *', '0 9 * * *', 'Asia/Tokyo'],
+])('the error for %s separates the zone from the pattern', (cron, pattern, zone) => {
+  expect(() => readTiming({ cron })).toThrow(`Write cron: '${pattern}' and timezone: '${zone}'.`)
 })
 
 test('a stored schedule with such a pattern and zone keeps its times, and can be managed', async () => {
