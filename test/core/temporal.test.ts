@@ -10,7 +10,7 @@ import {
   RetryIn,
   typed,
 } from 'millrace'
-import type { DurationInput, TimeInput } from 'millrace'
+import type { DurationInput, QueueDefaults, TimeInput } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
 import { tracing } from 'millrace/otel'
 import { testMill } from 'millrace/testing'
@@ -44,6 +44,14 @@ function imitate<T extends object>(value: T): T {
       Object.defineProperty(prototype, name, { get: () => Reflect.get(value, name) })
   }
   return Object.create(prototype)
+}
+
+function defaultsWith(hours: (count: number) => DurationInput): QueueDefaults {
+  return {
+    timeout: hours(1),
+    keep: { dead: hours(2) },
+    retry: { backoff: { type: 'exponential', base: hours(3), cap: hours(4) } },
+  }
 }
 
 interface Values {
@@ -100,11 +108,6 @@ describe.each(VALUES)('with values of $name', ({ time, span }) => {
 
   test('stored defaults and limits come back as milliseconds', async () => {
     await using mill = await openMill()
-    const defaultsWith = (hours: (count: number) => DurationInput) => ({
-      timeout: hours(1),
-      keep: { dead: hours(2) },
-      retry: { backoff: { type: 'exponential' as const, base: hours(3), cap: hours(4) } },
-    })
     await mill.queues.set('default', defaultsWith(span))
     await mill.queues.limit('default', { rate: { limit: 5, per: span(1) } })
     expect(await mill.queues.list()).toMatchObject([
@@ -210,7 +213,7 @@ test.each([
 
 test('a time or a duration in place of options is refused', async () => {
   await using mill = await openMill()
-  // As from JavaScript.
+  // oxlint-disable-next-line typescript/no-explicit-any -- as from JavaScript
   const values: readonly any[] = [dateAt(1), instantAt(1), imitate(Temporal.Duration.from('PT1H'))]
   for (const value of values) {
     const calls: readonly (() => unknown)[] = [

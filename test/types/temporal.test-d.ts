@@ -1,16 +1,14 @@
 import { expectTypeOf, test } from 'vitest'
-import { defineJob } from '../../src/index.ts'
 import type {
   Duration,
   DurationInput,
+  EnqueueOptions,
   KindDeclaration,
   LimitStatus,
-  Mill,
   QueueLimits,
   TimeInput,
 } from '../../src/index.ts'
 
-declare const mill: Mill
 declare const limits: LimitStatus
 declare const declaration: KindDeclaration
 
@@ -23,9 +21,8 @@ test('options take instants and durations, but no plain types', () => {
   expectTypeOf<Temporal.Instant>().not.toExtend<DurationInput>()
 })
 
-test('a time is no options object', async () => {
-  // @ts-expect-error it belongs in `at`
-  await mill.enqueue(defineJob('mail'), undefined, Temporal.Now.instant())
+test('a time is no options object', () => {
+  expectTypeOf<Temporal.Instant>().not.toExtend<EnqueueOptions>()
 })
 
 test('returned options have no Temporal values, and can be passed again', () => {

@@ -1,4 +1,5 @@
 import { intervalText } from '../../core/format/interval-text.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type {
   CountedRate,
   GroupRecord,
@@ -133,6 +134,6 @@ function rateText(rate: (Rate & Partial<CountedRate>) | null | undefined): strin
   if (rate === undefined) return undefined
   if (rate === null) return 'none'
   const { limit, per, burst, counts } = rate
-  const period = typeof per === 'number' ? intervalText(per) : per
+  const period = typeof per === 'string' ? per : intervalText(checkDuration('per', per))
   return `${limit}${counts === undefined ? '' : ` ${counts}`}/${period}${burst === undefined ? '' : ` burst ${burst}`}`
 }
