@@ -33,7 +33,7 @@ function dateAt(hours: number): Date {
 }
 
 function instantAt(hours: number): Temporal.Instant {
-  return dateAt(hours).toTemporalInstant()
+  return Temporal.Instant.fromEpochMilliseconds(START + hours * HOUR_MS)
 }
 
 /** Like a value of a polyfill: another class, with the tag and getters on its prototype. */
