@@ -9,7 +9,7 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import { signalSchema } from '../../jobs/define/signals.ts'
 import { documentOf } from '../../jobs/inspect/records.ts'
 import { signalLabel } from '../../jobs/workflow/send-signal.ts'
-import { checkWaitDuration, tryRead } from './arguments.ts'
+import { readTimeout, tryRead } from './arguments.ts'
 import type { Outcome } from './recorder.ts'
 import { saveStart } from './sleeps-and-signals.ts'
 import { StepFailedError, withAdvice } from './step-errors.ts'
@@ -40,9 +40,7 @@ export function prepareReceive(
   const signals = names.map(String)
   const accepts = JSON.stringify(signals)
   const { timeout } = checkOptions('run.receive()', options, ['timeout'])
-  const { value: timeoutMs = null, invalid } = tryRead(() =>
-    timeout === undefined ? null : checkWaitDuration('timeout', timeout),
-  )
+  const { value: endOf, invalid } = tryRead(() => readTimeout(timeout))
 
   async function parse({ value }: Outcome): Promise<Received | null> {
     if (value === null) return null
@@ -81,7 +79,7 @@ export function prepareReceive(
     async work(step, startRow, isNew) {
       // A later release of the handler may accept other signals.
       const hasChanged = startRow.accepts !== accepts
-      const end = isNew && timeoutMs !== null ? startRow.started_at + timeoutMs : startRow.until
+      const end = isNew ? (endOf?.(startRow.started_at) ?? null) : startRow.until
       const row = hasChanged ? await saveStart(workflow, { ...startRow, accepts }, end) : startRow
       workflow.waits.open({ step, row, signals, accept }, hasChanged)
     },

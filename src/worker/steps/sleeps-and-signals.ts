@@ -8,7 +8,7 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import { signalSchema } from '../../jobs/define/signals.ts'
 import { documentOf } from '../../jobs/inspect/records.ts'
 import { signalLabel } from '../../jobs/workflow/send-signal.ts'
-import { checkWaitDuration, tryRead } from './arguments.ts'
+import { checkWaitDuration, readTimeout, tryRead } from './arguments.ts'
 import type { Outcome } from './recorder.ts'
 import type { StepRow } from './step-statements.ts'
 import type { StepCall, Workflow } from './workflow.ts'
@@ -32,7 +32,7 @@ export function prepareSleep(workflow: Workflow, [name, until]: readonly unknown
     invalid,
     type: 'sleep',
     resultOf: () => undefined,
-    errorOf: (row) => timeoutError(workflow, row),
+    errorOf: (row) => timeoutError(workflow, row, until),
     async work(step, startRow, isNew) {
       const row = isNew ? await saveStart(workflow, startRow, end) : startRow
       workflow.waits.open({ step, row }, false)
@@ -50,9 +50,7 @@ export function prepareWaitFor(
   const schema = signalSchema(definitionOf(kind), args)
   const name = String(args)
   const { timeout } = checkOptions('run.waitFor()', options, ['timeout'])
-  const { value: timeoutMs = null, invalid } = tryRead(() =>
-    timeout === undefined ? null : checkWaitDuration('timeout', timeout),
-  )
+  const { value: endOf, invalid } = tryRead(() => readTimeout(timeout))
   function parse({ value }: Outcome): unknown {
     return validate(schema, signalLabel(kind.name, name), documentOf(value))
   }
@@ -75,9 +73,9 @@ export function prepareWaitFor(
     hasTimeout: timeout !== undefined,
     invalid,
     resultOf: parse,
-    errorOf: (row) => timeoutError(workflow, row),
+    errorOf: (row) => timeoutError(workflow, row, timeout),
     async work(step, startRow, isNew) {
-      const end = timeoutMs === null ? null : startRow.started_at + timeoutMs
+      const end = endOf?.(startRow.started_at) ?? null
       const row = isNew ? await saveStart(workflow, startRow, end) : startRow
       workflow.waits.open({ step, row, accept }, isNew)
     },
@@ -94,11 +92,15 @@ export async function saveStart(
   return row
 }
 
-function timeoutError({ host }: Workflow, { name, started_at, until }: StepRow): WaitTimeoutError {
-  const timeoutMs = Math.round((until ?? started_at) - started_at)
+function timeoutError({ host }: Workflow, row: StepRow, timeout: unknown): WaitTimeoutError {
+  const end = row.until ?? row.started_at
+  const timeoutMs = Math.round(end - row.started_at)
+  const text = isTime(timeout)
+    ? `by ${new Date(end).toISOString()}. Catch this in the handler. A retry of the job waits again only if the handler passes a later time.`
+    : `within ${ms(timeoutMs, { long: true })}. Catch this in the handler, or retry the job to wait again.`
   return new WaitTimeoutError(
     host.id,
     timeoutMs,
-    `the signal ${describeValue(name)} did not arrive within ${ms(timeoutMs, { long: true })}. Catch this in the handler, or retry the job to wait again.`,
+    `the signal ${describeValue(row.name)} did not arrive ${text}`,
   )
 }

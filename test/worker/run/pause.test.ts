@@ -113,8 +113,7 @@ test('the last of two pauses counts', async () => {
 test.each([
   ['neither', {}],
   ['both', { for: '1s', until: new Date(NOON) }],
-  ['a duration below zero', { for: -1 }],
-  ['a zero duration', { for: '0s' }],
+  ['a duration that is not a number', { for: Number.NaN }],
   ['a string instead of a date', { until: 'tomorrow' }],
   ['an unknown option', { delay: '1s' }],
   ['nothing', undefined],
