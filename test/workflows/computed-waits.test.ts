@@ -28,7 +28,7 @@ test.each([-1.5, 0.5])('waits accept %d ms', async (ms) => {
 
 const now = new Date('2030-01-01T00:00Z')
 const deadline = new Date('2030-01-03T00:00Z')
-const instant = deadline.toTemporalInstant()
+const instant = Temporal.Instant.from(deadline.toISOString())
 
 test.each([deadline, instant, instant.toZonedDateTimeISO('Asia/Tokyo')])(
   'waits end at the time %s, although a replay passes another one',

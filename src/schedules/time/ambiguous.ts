@@ -23,7 +23,7 @@ export function refuseAmbiguousCron(pattern: string, canParse: (text: string) =>
   }
   if (hasQuartzWeekday(fields) && canParse(pattern)) {
     const weekday = fields.at(-1) ?? ''
-    const named = fields.with(-1, fromQuartzWeekday(weekday)).join(' ')
+    const named = fields.toSpliced(-1, 1, fromQuartzWeekday(weekday)).join(' ')
     // Quartz has no weekday 0.
     const quartz = weekday.includes('0') ? '' : ` For the days of Quartz, write '${named}'.`
     refuse(

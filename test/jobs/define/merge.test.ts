@@ -98,6 +98,20 @@ test.each([
   },
 )
 
+test("add_job with dedup_due => 'new' replaces the expiry", async () => {
+  await using t = await setup()
+  const { id } = await t.mill.enqueue(replaced, { n: 1 })
+  for (const expiresAt of [new Date('2100-01-08'), new Date('2100-01-01'), null]) {
+    await t.sql.query(
+      `select add_job(
+        'sum', '{"n": 2}', queue => 'default', dedup_key => 'k', dedup_scope => 'pending', dedup_due => 'new', expires_at => $1
+      )`,
+      [expiresAt],
+    )
+    expect(await t.mill.jobs.get(id)).toMatchObject({ expiresAt })
+  }
+})
+
 test('all other options are those of the latest job', async () => {
   await using t = await setup()
   await t.mill.enqueue(replaced, { n: 1 }, { retry: { failures: 2 }, lease: '10s' })
