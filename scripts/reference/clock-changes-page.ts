@@ -9,7 +9,7 @@ This page shows when cron schedules fire on the days when daylight saving time s
   its time occurs twice, it fires at the first occurrence.
 - A pattern that matches every hour (\`*/15 * * * *\`) follows elapsed time, so it fires in both occurrences of a repeated hour.
 
-Changing a schedule's \`timezone\` [keeps its next local time](schedules.md#months-and-time-zones).
+Changing a schedule's \`timezone\` [keeps its next local time](schedules.md#intervals-and-time-zones).
 
 See [Schedules](../guide/schedules-and-time-zones.md#when-clocks-change) for intervals. Each table lists all fire times in a
 period, in local time with the UTC offset. \`npm run reference\` generates this page from the test cases.

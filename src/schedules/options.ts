@@ -5,6 +5,7 @@ import { checkInstant, isTime } from '../core/time/instant.ts'
 import { asRefusal } from '../core/refusal.ts'
 import type { OneOf } from '../core/one-of.ts'
 import type { TimeInput } from '../core/time/instant.ts'
+import type { TemporalDuration } from '../core/time/temporal.ts'
 import { MAX_INT4 } from '../database/statement.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
@@ -26,13 +27,14 @@ import type { Timing } from './time/timing.ts'
  *   lists, ranges, steps, names, `L`, `W` and `#`. Or one of `@hourly`, `@daily`, `@weekly`,
  *   `@monthly`, `@yearly`. `timezone` is an IANA name, by default UTC.
  * - `every`: a duration of at least 100 ms, counted from `startAt` or the registration.
- *   `cron: '@every 5m'` means the same. Months, such as `'1mo'`, keep the day and local time of the
- *   start in `timezone`: 31 January, 28 February, 31 March.
+ *   `cron: '@every 5m'` means the same. With a time zone, whole days and weeks keep the local time
+ *   of the start. Months, such as `'1mo'`, also keep its day: 31 January, 28 February, 31 March.
+ *   Hours and smaller units always count real time.
  */
 export type ScheduleOptions<K extends JobKind> = OneOf<
   | { cron: string; timezone?: string | undefined }
   | { every: DurationInput }
-  | { every: `${number}mo`; timezone?: string | undefined }
+  | { every: `${number}${'d' | 'w' | 'mo'}` | TemporalDuration; timezone?: string | undefined }
 > &
   Omit<StampedOptions, 'expires'> & {
     /** The kind of job to enqueue. */
@@ -41,7 +43,8 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
      * When a new schedule starts. With `every`, it fires at this time, and the interval counts from
      * it. With `cron`, it fires at the first match at or after it. A date more than a minute ago
      * only anchors the times, and gets no job. Later registrations can move the start until the
-     * schedule has fired. Default: the first regular time after the registration.
+     * schedule has fired, and a future one throws after its end. A `ZonedDateTime` also supplies
+     * the time zone. Default: the first regular time after the registration.
      */
     startAt?: TimeInput | undefined
     /** The last time that may get a job. The schedule stays listed after its end. Default: none. */

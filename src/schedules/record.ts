@@ -1,6 +1,6 @@
-import { monthsIn } from '../core/time/duration.ts'
 import { dateOrNull } from '../jobs/inspect/records.ts'
 import type { ScheduleRow } from './statements.ts'
+import { calendarIntervalIn } from './time/calendar.ts'
 import { intervalIn } from './time/cron-names.ts'
 import { UTC } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
@@ -19,9 +19,9 @@ export interface ScheduleRecord {
   readonly queue: string
   /** The group of its jobs. Absent if they have none. */
   readonly group?: string
-  /** The pattern, as passed. For `every`, it is null, but an interval in months appears as `'@every 1mo'`. */
+  /** The pattern, as passed. For `every`, it is null, but an interval that keeps its local time appears as `'@every 2w'` or `'@every 1mo'`. */
   readonly cron: string | null
-  /** The interval in milliseconds. Null for a pattern, and for months. */
+  /** The interval in milliseconds. Null for a pattern, and for an interval that keeps its local time. */
   readonly everyMs: number | null
   readonly timezone: string
   readonly catchUp: CatchUp
@@ -71,9 +71,9 @@ export function timingOf(row: TimingColumns): Timing {
   const { cron, every_ms: everyMs, local_start: localStart } = row
   if (cron === null) return { type: 'every', everyMs: everyMs ?? 1 }
   const timezone = row.timezone ?? UTC
-  const months = monthsIn(intervalIn(cron))
-  if (months === undefined) return { type: 'cron', cron, timezone }
-  return { type: 'months', cron, timezone, months, localStart }
+  const interval = calendarIntervalIn(intervalIn(cron))
+  if (interval === undefined) return { type: 'cron', cron, timezone }
+  return { type: 'calendar', ...interval, cron, timezone, localStart }
 }
 
 function catchUpOf(count: number): CatchUp {

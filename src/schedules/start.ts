@@ -7,6 +7,7 @@ import {
   boundaryAfter,
   boundaryInZone,
   boundaryUntil,
+  lengthOf,
   localStartAfter,
   localStartOf,
 } from './time/timing.ts'
@@ -62,9 +63,12 @@ export function changedTimes(
   if (movesStart(startAt, row, now)) return firstTimes(settings, now, row.created_at ?? now)
   const stored = timingOf(row)
   const hasSamePattern = patternOf(stored) === patternOf(timing)
-  // The months until the next time may have been paid for, so a new number of months applies after it.
-  const keepsNext = hasSamePattern || (stored.type === 'months' && timing.type === 'months')
+  // The period until the next time may have been paid for, so a new calendar interval applies after it.
+  const keepsNext = hasSamePattern || (stored.type === 'calendar' && timing.type === 'calendar')
   if (!keepsNext) {
+    const length = lengthOf(timing)
+    if (length !== undefined && length === lengthOf(stored))
+      return withSameLength(settings, row, { now, length })
     const times = afterNewPattern(settings, row, now)
     // With another kind or input, the job of the old time would be one that neither registration has asked for.
     return hasSameJob ? withDueTime(times, { settings, row, now }) : times
@@ -91,6 +95,25 @@ function movesStart(startAt: number | null, row: ScheduleRow, now: number): bool
   return !isDue(row, now) || (isNew && isFutureStart(startAt, now))
 }
 
+/**
+ * An interval of days gains or loses its zone. With the zone, it returns to the local time of its start, which may be an hour
+ * before or after the time that has just fired or is about to. That must neither repeat nor skip a job, so the search for the next
+ * time begins half an interval after the last job, and at the latest half an interval before the stored time.
+ */
+function withSameLength(
+  { timing, startAt: passed }: ScheduleSettings,
+  row: ScheduleRow,
+  { now, length }: { readonly now: number; readonly length: number },
+): Times {
+  const { start_at: startAt, last_fire_at: last } = row
+  const stored = row.next_fire_at ?? resumedFireAt(row, now) ?? now
+  if (timing.type === 'every') return { startAt, localStart: null, next: stored }
+  const phase = passed ?? startAt ?? stored
+  const from = Math.min(stored - length / 2, Math.max(now, (last ?? -Infinity) + length / 2))
+  const next = startAt === stored ? stored : boundaryAfter(timing, from, phase)
+  return { startAt, localStart: localStartOf(timing, phase), next }
+}
+
 function afterNewPattern(
   { timing, startAt: passed }: ScheduleSettings,
   row: ScheduleRow,
@@ -102,8 +125,8 @@ function afterNewPattern(
     const next = firstSince(timing, startAt, now)
     return { startAt, localStart: localStartOf(timing, startAt), next }
   }
-  // Months keep the day of the start. A new fixed interval counts from now, once the schedule has fired.
-  const phase = isStarting || timing.type === 'months' ? (passed ?? startAt ?? now) : now
+  // A calendar interval keeps the day and the hour of the start. A new fixed interval counts from now, once the schedule has fired.
+  const phase = isStarting || timing.type === 'calendar' ? (passed ?? startAt ?? now) : now
   const next = boundaryAfter(timing, now, phase)
   return { startAt, localStart: localStartOf(timing, phase), next }
 }
@@ -125,7 +148,8 @@ function withDueTime(
   if (dueSince === null || isStillDue) return times
 
   const { timing, endAt } = settings
-  const newTiming = timing.type === 'months' ? { ...timing, localStart: times.localStart } : timing
+  const newTiming =
+    timing.type === 'calendar' ? { ...timing, localStart: times.localStart } : timing
   const until = Math.min(now, endAt ?? now)
   const lastDue = lastDueTime(row, dueSince, until)
   return { ...times, next: lastBoundaryBetween(newTiming, lastDue, until) }

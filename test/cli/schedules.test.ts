@@ -88,6 +88,10 @@ test(
       everyMs: 600_000,
       catchUp: { all: 3 },
     })
+    const weeks = ['set', 'weeks', 'visit', '--every', '14d']
+    await run([...weeks, '--timezone', 'Europe/Berlin'])
+    expect((await run(['list'])).out).toContain('@every 2w Europe/Berlin')
+    expect((await run(weeks)).err).toContain('dropped these options: timezone')
     await mill.schedule('odd', { every: 90_500, kind: visit, overlap: 'allow' })
     expect((await run(['list'])).out).toMatch(/every 90500ms .*\noften +visit +every 10m /)
     for (const wrong of [
@@ -95,6 +99,7 @@ test(
       ['--cron', '0 0 31 2 *'],
       ['--every', '10m', '--cron', '0 0 * * *'],
       ['--every', '10m', '--catch-up', 'x'],
+      ['--every', '48h', '--timezone', 'UTC'],
     ]) {
       expect(await run(['set', 'wrong', 'visit', ...wrong])).toMatchObject({ code: 2, out: '' })
     }

@@ -122,7 +122,7 @@ test.each<readonly [what: string, options: object, message: string]>([
   ['an unknown zone', { cron: '0 0 * * *', timezone: 'Mars/Base' }, 'IANA names'],
   ['an empty zone', { cron: '0 0 * * *', timezone: '' }, 'IANA names'],
   ['a zone that is not a string', { cron: '0 0 * * *', timezone: 1 }, 'IANA names'],
-  ['a zone for every', { every: '1h', timezone: 'UTC' }, 'applies only to `cron`'],
+  ['a zone for every', { every: '1h', timezone: 'UTC' }, 'applies only to patterns'],
   ['an interval of 0', { every: 0 }, 'more than 0'],
   ['a negative interval', { every: -5 }, 'cannot be negative'],
   ['too short an interval', { every: 5 }, 'more often than every 100 ms'],

@@ -26,6 +26,7 @@ test.each([
   [{ every: 7 * HOUR - 1 }, true],
   [{ every: '7h' }, false],
   [{ every: '1mo' }, false],
+  [{ every: '1d', timezone: 'Europe/Berlin' }, false],
   [{ cron: '@every 6h59m' }, true],
   [{ cron: '@hourly' }, true],
   [{ cron: '@daily' }, false],

@@ -12,6 +12,8 @@ test('a schedule takes the input of its kind, and either cron or every', () => {
     mill.schedule('s', { every: '1h', kind: sweep }),
   ).resolves.toEqualTypeOf<ScheduleRecord>()
   void mill.schedule('s', { cron: '0 0 * * *', timezone: 'UTC', kind: report, input: { of: 'a' } })
+  void mill.schedule('s', { every: '2w', timezone: 'Europe/Berlin', kind: sweep })
+  void mill.schedule('s', { every: Temporal.Duration.from('P2W'), timezone: 'UTC', kind: sweep })
   void mill.schedule('s', { every: 500, kind: dedup, input: 'a', dedup: 'k', expires: '1h' })
   void mill.schedule('s', { every: '1h', kind: sweep, catchUp: { all: 3 }, overlap: 'skip' })
   // @ts-expect-error both timings

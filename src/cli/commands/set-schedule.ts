@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { storedOptionsOf } from '../../core/contracts/stored-options.ts'
 import { missingOverlapText } from '../../core/format/missing-overlap.ts'
 import { refusalCodeOf } from '../../core/refusal.ts'
-import { monthsIn } from '../../core/time/duration.ts'
+import { daysIn, monthsIn } from '../../core/time/duration.ts'
 import { ifPermitted } from '../../dashboard/published-kind.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -29,9 +29,9 @@ export function addSetCommand(group: Command): void {
     .option('--cron <pattern>', "the cron pattern: '30 2 * * MON-FRI', or @daily")
     .option(
       '--timezone <zone>',
-      'the time zone of the pattern or months: Europe/Berlin (default: UTC)',
+      'the time zone of the pattern, days, weeks or months: Europe/Berlin (default: UTC)',
     )
-    .addOption(new Option('--every <duration>', 'the interval: 10m, or 1mo').conflicts('cron'))
+    .addOption(new Option('--every <duration>', 'the interval: 10m, 2w or 1mo').conflicts('cron'))
     .option('--end-at <time>', 'the last time that may get a job: 2030-12-31T23:59Z')
     .option('--max-jobs <number>', 'end the schedule after it has created this many jobs')
     .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
@@ -63,11 +63,11 @@ export function addSetCommand(group: Command): void {
         for (const warning of resolved.warnings) printWarning(warning)
         // The schedule is written, so the command must not fail any more.
         const after = before && (await stored.ofSchedule(name).catch(() => null))
-        // An interval needs no time zone.
+        // An interval of hours needs no time zone. Days without one no longer keep their local time.
         const passed = {
           ...settings,
           catchUp: flags.catchUp,
-          timezone: flags.timezone ?? record.everyMs,
+          timezone: flags.timezone ?? (daysIn(flags.every) === undefined ? record.everyMs : null),
         }
         warnAboutDropped({ ...call, record: resolved.record }, { name, before, after, passed })
         output.line(record, () => nextText(record))
@@ -111,10 +111,11 @@ function timingOf({ cron, timezone, every }: ScheduleFlags) {
   if (monthsIn(every) !== undefined) return { cron: `@every ${every}`, timezone }
   if (every !== undefined) {
     if (timezone === undefined) return { every: durationOption('--every', every) }
+    if (daysIn(every) !== undefined) return { cron: `@every ${every}`, timezone }
     throw new InvalidOptionError(
       '--timezone',
       timezone,
-      'it applies only to --cron and to months. Leave it out.',
+      'it applies only to --cron, and to --every in days, weeks or months, like 2d. For real time, leave it out.',
     )
   }
   if (cron !== undefined) return { cron, timezone }

@@ -138,6 +138,15 @@ export function monthsIn(interval: unknown): number | undefined {
   return Number(interval.slice(0, -2))
 }
 
+/** The length in days of a duration that is written with days or weeks. Undefined for others, such as `'48h'`. */
+export function daysIn(interval: unknown): number | undefined {
+  const hasDays = isTemporalDuration(interval)
+    ? ['weeks', 'days'].some((field) => Reflect.get(interval, field) !== 0)
+    : typeof interval === 'string' && /[dw]$/.test(interval)
+  const found = hasDays ? millisecondsOf(interval) : undefined
+  return found === undefined ? undefined : found / DAY
+}
+
 function problemOf(found: number, limits: DurationLimits): string | undefined {
   if (found < 0) return 'a duration cannot be negative. Pass a positive one.'
   if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'

@@ -34,6 +34,12 @@ export function isTemporalTime(value: unknown): value is TemporalTime {
   return type === 'Instant' || type === 'ZonedDateTime'
 }
 
+/** The time zone of a `ZonedDateTime`. Undefined for any other value. */
+export function temporalZoneOf(value: unknown): string | undefined {
+  if (!isTemporalTime(value) || temporalTypeOf(value) !== 'ZonedDateTime') return undefined
+  return String(Reflect.get(value, 'timeZoneId'))
+}
+
 export function isTemporalDuration(value: unknown): value is TemporalDuration {
   return temporalTypeOf(value) === 'Duration'
 }

@@ -1,6 +1,6 @@
 /**
  * Names for common patterns, as in crontabs and in Kubernetes. The name is stored as it was typed.
- * `@every` is not one of them: it is an interval, and the schedule is stored as one with `every`.
+ * `@every` is not one of them: it is an interval, and means the same as the option `every`.
  */
 const NAMED: ReadonlyMap<string, string> = new Map([
   ['@yearly', '0 0 1 1 *'],

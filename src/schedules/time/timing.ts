@@ -1,20 +1,26 @@
 import type { RawOptions } from '../../core/options.ts'
+import { checkDuration, duration, parseDurationText, toDuration } from '../../core/time/duration.ts'
 import {
-  checkDuration,
-  duration,
-  monthsIn,
-  parseDurationText,
-  toDuration,
-} from '../../core/time/duration.ts'
+  isTemporalDuration,
+  temporalMilliseconds,
+  temporalZoneOf,
+} from '../../core/time/temporal.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { refuseAmbiguousZone } from './ambiguous.ts'
+import {
+  calendarIntervalIn,
+  calendarPattern,
+  calendarText,
+  DAY_MS,
+  startThrough,
+} from './calendar.ts'
+import type { CalendarInterval } from './calendar.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { matchesTwiceWithin } from './cron-gaps.ts'
 import { intervalIn } from './cron-names.ts'
-import { monthlyPattern, startThrough } from './months.ts'
 import { firstAfter, lastUntil, sameLocalTime } from './wall-clock.ts'
 import type { ZonedPattern } from './wall-clock.ts'
-import { isZone, offsetAt } from './zone.ts'
+import { isSameZone, isZone, offsetAt } from './zone.ts'
 
 /**
  * When a schedule fires. Each such time is called a boundary. Those of `every` are counted from any
@@ -23,54 +29,73 @@ import { isZone, offsetAt } from './zone.ts'
 export type Timing =
   | { readonly type: 'cron'; readonly cron: string; readonly timezone: string }
   | { readonly type: 'every'; readonly everyMs: number }
-  | MonthlyTiming
+  | CalendarTiming
 
-/** It is stored as the pattern `@every 1mo`, which earlier releases cannot parse, and therefore do not fire. */
-interface MonthlyTiming {
-  readonly type: 'months'
+/** It is stored as a pattern such as `@every 2w`. A release that does not know the unit cannot parse it, and does not fire it. */
+interface CalendarTiming extends CalendarInterval {
+  readonly type: 'calendar'
   readonly cron: string
   readonly timezone: string
-  readonly months: number
-  /** The wall time from which the months count. Null until the schedule is stored: they count from the phase. */
+  /** The wall time from which the interval counts. Null until the schedule is stored: it counts from the phase. */
   readonly localStart: number | null
 }
 
 /**
- * Checks `cron`, `every` and `timezone`. Throws `InvalidOptionError`. Bad input cannot make it
+ * Checks `cron`, `every`, `timezone` and the zone of `startAt`. Throws `InvalidOptionError`. Bad input cannot make it
  * slow.
  */
-export function readTiming({ cron, every, timezone }: RawOptions): Timing {
+export function readTiming(options: RawOptions): Timing {
+  const { cron, every, timezone, startAt } = options
   if (cron !== undefined && every !== undefined) {
     throw new InvalidOptionError('every', every, '`cron` is set too. Pass only one of them.')
   }
-  const interval = intervalIn(cron)
-  const months = monthsIn(every ?? interval)
-  if (months !== undefined) {
-    if (!Number.isInteger(months) || months < 1 || months > MAX_MONTHS) {
-      const advice = `expected a whole number of months from 1 to ${MAX_MONTHS}, like '1mo'.`
-      throw new InvalidOptionError(cron === undefined ? 'every' : 'cron', every ?? cron, advice)
-    }
-    const pattern = `@every ${months}mo`
-    return { type: 'months', cron: pattern, timezone: readZone(timezone), months, localStart: null }
-  }
-  if (every !== undefined) {
-    const everyMs = readEvery(every)
-    if (timezone === undefined) return { type: 'every', everyMs }
-    const advice = "it applies only to `cron`, and to months like every: '1mo'. Leave it out."
-    throw new InvalidOptionError('timezone', timezone, advice)
-  }
-  if (cron === undefined) {
+  if (cron === undefined && every === undefined) {
     throw new InvalidOptionError('cron', cron, "pass `cron`, like '0 6 * * *', or `every`.")
   }
-  if (interval === undefined) {
-    return { type: 'cron', cron: checkCron(cron), timezone: readZone(timezone) }
+  const text = intervalIn(cron)
+  if (cron !== undefined && text === undefined) {
+    return { type: 'cron', cron: checkCron(cron), timezone: readScheduleZone(options) }
   }
-  if (timezone === undefined) return { type: 'every', everyMs: readInterval(cron, interval) }
-  throw new InvalidOptionError(
-    'timezone',
-    timezone,
-    '`@every` does not depend on a time zone. Leave it out.',
-  )
+  const invalid = (advice: string): InvalidOptionError =>
+    new InvalidOptionError(cron === undefined ? 'every' : 'cron', every ?? cron, advice)
+  const interval = calendarIntervalIn(every ?? text)
+  if (interval?.unit === 'months') {
+    const { count } = interval
+    if (Number.isInteger(count) && count >= 1 && count <= MAX_MONTHS)
+      return calendarTiming(interval, options)
+    throw invalid(`expected a whole number of months from 1 to ${MAX_MONTHS}, like '1mo'.`)
+  }
+  const everyMs = text === undefined ? readEvery(every) : readInterval(cron, text)
+  // Hours are real time also from a ZonedDateTime, as in Temporal.
+  const hasZone = timezone !== undefined || temporalZoneOf(startAt) !== undefined
+  // `@every 1d12h` has several units.
+  const hasDays = interval !== undefined || /[dw]/.test(text ?? '')
+  if (hasDays && hasZone) {
+    if (interval !== undefined && Number.isInteger(interval.count))
+      return calendarTiming(interval, options)
+    throw invalid(
+      "with a time zone, days and weeks keep their local time, so they must be whole days, like '3d'. For real time, write hours, like '36h', and pass no timezone.",
+    )
+  }
+  if (timezone === undefined) return { type: 'every', everyMs }
+  const cure =
+    everyMs % DAY_MS === 0
+      ? `To keep the local time, write the interval as '${everyMs / DAY_MS}d'. For real time, leave the zone out.`
+      : 'Leave it out, or use `cron` for times of day.'
+  const advice = `it applies only to patterns, and to intervals in days, weeks or months. ${cure}`
+  throw new InvalidOptionError('timezone', timezone, advice)
+}
+
+function calendarTiming(interval: CalendarInterval, options: RawOptions): CalendarTiming {
+  const cron = `@every ${calendarText(interval)}`
+  const timezone = readScheduleZone(options)
+  return { type: 'calendar', ...interval, cron, timezone, localStart: null }
+}
+
+/** The length of an interval, on a clock that never changes. Undefined for months and patterns. */
+export function lengthOf(timing: Timing): number | undefined {
+  if (timing.type === 'every') return timing.everyMs
+  return timing.type === 'calendar' && timing.unit === 'days' ? timing.count * DAY_MS : undefined
 }
 
 /** Whether two boundaries can be less than `spanMs` apart, on a clock that never changes. `spanMs` is at most a day. */
@@ -111,24 +136,24 @@ export function boundaryInZone(
   return next <= after ? next : firstAfter({ ...zoned, zone }, after)
 }
 
-/** The wall time from which months count, if they start at this instant. Null for other timings. */
+/** The wall time from which a calendar interval counts, if it starts at this instant. Null for other timings. */
 export function localStartOf(timing: Timing, at: number): number | null {
-  return timing.type === 'months' ? at + offsetAt(timing.timezone, at) : null
+  return timing.type === 'calendar' ? at + offsetAt(timing.timezone, at) : null
 }
 
-/** The wall time from which months count, if their number changes after the boundary `next`. Null for other timings. */
+/** The wall time from which a calendar interval counts, if it replaces another after the boundary `next`. Null for other timings. */
 export function localStartAfter(stored: Timing, next: number, timing: Timing): number | null {
-  if (stored.type !== 'months' || timing.type !== 'months') return null
-  if (stored.months === timing.months) return stored.localStart
+  if (stored.type !== 'calendar' || timing.type !== 'calendar') return null
+  if (stored.cron === timing.cron) return stored.localStart
   const wall = next + offsetAt(stored.timezone, next)
-  return startThrough(stored.localStart ?? wall, wall, timing.months)
+  return startThrough(stored.localStart ?? wall, wall, { from: stored, to: timing })
 }
 
 function zonedPattern(timing: Exclude<Timing, { type: 'every' }>, phase: number): ZonedPattern {
   const zone = timing.timezone
   if (timing.type === 'cron') return { pattern: cronPattern(timing.cron), zone }
   const start = timing.localStart ?? phase + offsetAt(zone, phase)
-  return { pattern: monthlyPattern(start, timing.months), zone }
+  return { pattern: calendarPattern(start, timing), zone }
 }
 
 // Work that must run more often belongs in a loop in a handler.
@@ -139,6 +164,10 @@ export const UTC = 'UTC'
 function readEvery(every: unknown): number {
   if (typeof every === 'string' && parseDurationText(every) === undefined) {
     const advice = "expected a number and a unit of ms s m h d w mo, like '30s'. A year is '12mo'."
+    throw new InvalidOptionError('every', every, advice)
+  }
+  if (isTemporalDuration(every) && temporalMilliseconds(every) === undefined) {
+    const advice = "write months as a string, like '1mo'. A year is '12mo'."
     throw new InvalidOptionError('every', every, advice)
   }
   const everyMs = checkDuration('every', every)
@@ -165,6 +194,15 @@ function readInterval(cron: unknown, interval: string): number {
     cron,
     `it fires more often than every ${MIN_INTERVAL_MS} ms.`,
   )
+}
+
+/** A `ZonedDateTime` as the start supplies the zone. Beside another `timezone`, either local time could be meant. */
+function readScheduleZone({ timezone, startAt }: RawOptions): string {
+  const startZone = temporalZoneOf(startAt)
+  const zone = readZone(timezone === undefined ? startZone : timezone)
+  if (startZone === undefined || isSameZone(startZone, zone)) return zone
+  const advice = `startAt is in another zone, ${startZone}. To use that one, leave timezone out. To start at the same instant in ${zone}, pass startAt.toInstant().`
+  throw new InvalidOptionError('timezone', timezone, advice)
 }
 
 function readZone(timezone: unknown): string {

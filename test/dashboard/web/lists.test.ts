@@ -28,6 +28,8 @@ test('each batch continues from the last cursor, also after a stop', async () =>
 })
 
 test.each([
+  ['@every 1d', 'every day'],
+  ['@every 2w', 'every 2 weeks'],
   ['@every 1mo', 'every month'],
   ['@every 3mo', 'every 3 months'],
   ['30 2 * * *', 'every day at 2:30'],

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { cronPattern } from '../../../src/schedules/time/cron.ts'
-import { boundaryAfter, boundaryUntil } from '../../../src/schedules/time/timing.ts'
+import { boundaryAfter, boundaryUntil, readTiming } from '../../../src/schedules/time/timing.ts'
 import type { Timing } from '../../../src/schedules/time/timing.ts'
 import { CLOCK_CHANGES } from './clock-changes.ts'
 
@@ -96,6 +96,32 @@ test(
         },
       ),
       { numRuns: 60 },
+    )
+  },
+)
+
+test(
+  'an interval of days fires at every nth time of the daily pattern',
+  { tags: ['slow'] },
+  async () => {
+    const zones = ['Europe/Berlin', 'America/Santiago', 'Australia/Lord_Howe', 'Africa/Casablanca']
+    const times = fc.tuple(fc.constantFrom(0, 15, 30), fc.constantFrom(0, 1, 2, 3, 23))
+    await fc.assert(
+      fc.property(
+        fc.constantFrom(...zones),
+        times,
+        fc.integer({ min: 1, max: 14 }),
+        (timezone, [minute, hour], count) => {
+          const newYear = Date.UTC(2025, 0)
+          const pattern = readTiming({ cron: `${minute} ${hour} * * *`, timezone })
+          const [start = 0, ...daily] = firesBetween(pattern, newYear, newYear + 365 * DAY)
+          const timing = readTiming({ every: `${count}d`, timezone })
+          const expected = daily.filter((_time, index) => (index + 1) % count === 0)
+          expect(firesBetween(timing, start, newYear + 365 * DAY)).toEqual(expected)
+          expect(firesBack(timing, start, newYear + 365 * DAY)).toEqual(expected)
+        },
+      ),
+      { numRuns: 12 },
     )
   },
 )

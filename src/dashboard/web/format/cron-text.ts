@@ -8,12 +8,14 @@ const DAYS = [
   'Saturday',
   'Sunday',
 ]
+const UNIT_NAMES: Readonly<Record<string, string>> = { d: 'day', w: 'week', mo: 'month' }
 const NUMBER = /^\d{1,2}$/
 
 /** Describes common cron patterns in English. Returns null for others, whose next times say more. */
 export function cronText(cron: string): string | null {
-  const [, months] = /^\s*@every\s+(\d+)mo\s*$/i.exec(cron) ?? []
-  if (months !== undefined) return months === '1' ? 'every month' : `every ${months} months`
+  const [, count, unit = ''] = /^@every (\d+)(d|w|mo)$/.exec(cron) ?? []
+  const name = UNIT_NAMES[unit]
+  if (name !== undefined) return count === '1' ? `every ${name}` : `every ${count} ${name}s`
   const fields = cron.trim().split(/\s+/)
   if (fields.length !== 5) return null
   const [minute = '', hour = '', day = '', month = '', weekday = ''] = fields
