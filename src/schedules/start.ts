@@ -101,14 +101,15 @@ function movesStart(startAt: number | null, row: ScheduleRow, now: number): bool
  * time begins half an interval after the last job, and at the latest half an interval before the stored time.
  */
 function withSameLength(
-  { timing, startAt: passed }: ScheduleSettings,
+  { timing }: ScheduleSettings,
   row: ScheduleRow,
   { now, length }: { readonly now: number; readonly length: number },
 ): Times {
   const { start_at: startAt, last_fire_at: last } = row
   const stored = row.next_fire_at ?? resumedFireAt(row, now) ?? now
   if (timing.type === 'every') return { startAt, localStart: null, next: stored }
-  const phase = passed ?? startAt ?? stored
+  // Not the start of this call, which a boot may have computed.
+  const phase = startAt ?? stored
   const from = Math.min(stored - length / 2, Math.max(now, (last ?? -Infinity) + length / 2))
   const next = startAt === stored ? stored : boundaryAfter(timing, from, phase)
   return { startAt, localStart: localStartOf(timing, phase), next }

@@ -129,3 +129,16 @@ test.each([
   expect(() => readTiming(options)).toThrow(InvalidOptionError)
   expect(() => readTiming(options)).toThrow(cure)
 })
+
+test('weeks that get a zone keep their day, although each boot passes a new start', async () => {
+  await using t = await setup('01-08T09:00')
+  const options = { kind, every: '2w', maxJobs: 3 } as const
+  await t.mill.schedule('s', { ...options, startAt: t.mill.now })
+  await t.workUntil('01-30T14:00')
+  await t.mill.schedule('s', { ...options, startAt: t.mill.now, timezone: BERLIN })
+  expect(await t.workUntil('03-01T00:00')).toEqual([
+    '01-08T09:00+01',
+    '01-22T09:00+01',
+    '02-05T09:00+01',
+  ])
+})

@@ -175,6 +175,15 @@ test('a boot may register an ended schedule with its start, now, or a start afte
   expect(await t.work()).toEqual([1, 2])
 })
 
+test('a boot may compute a future start between the last time and the same end', async () => {
+  await using t = await setup()
+  const options = { kind, every: '1d', endAt: at(20) } as const
+  await t.mill.schedule('s', { ...options, startAt: at(1) })
+  await t.work('5h')
+  await t.mill.schedule('s', { ...options, startAt: at(6) })
+  expect(await t.work()).toEqual([1])
+})
+
 test('a schedule that has ended without a job takes a new start', async () => {
   await using t = await setup()
   await t.mill.schedule('s', { kind, every: '1d', endAt: at(-1) })
