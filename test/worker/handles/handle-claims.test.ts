@@ -159,7 +159,7 @@ test('a claim with a limit of 0 returns nothing, and options out of range are er
     await expect(mill.claim(options)).rejects.toThrow(message)
   }
   const [handle] = await mill.claim({ kinds: [ping] })
-  await expect(handle?.pause({ for: '-1s' })).rejects.toThrow('"for" got "-1s"')
+  await expect(handle?.pause({ for: '99999w' })).rejects.toThrow('"for" got "99999w"')
   // @ts-expect-error -- not an option of retry()
   await expect(handle?.retry({ after: '1s' })).rejects.toThrow('retry() has no such option')
   expect(await handle?.release()).toBe(true)
