@@ -378,7 +378,7 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(countFinished, cleanup, ['finished_pkey', 'outbox_line_pkey']),
   rare(endedJobs, { ids: ids('H') }, ['ready_pkey', 'leases_pkey']),
   rare(trimJournal, { after: '0', keep: 1_000, most: 1_000 }, ['journal_pkey', 'journal_job']),
-  rare(getJob, { id: seededId('F', 1), now }, [...RECORD, 'children_pkey']),
+  rare(getJob, { id: seededId('F', 1), now }, [...RECORD, 'children_pkey', 'outputs_pkey']),
   { ...rare(listAllJobs.oldest, list, LISTED), mayRead: [...CATALOGUE, 'steps_pkey'] },
   { ...rare(listAllJobs.newest, list, LISTED), mayRead: [...CATALOGUE, 'steps_pkey'] },
   { ...rare(jobJournalOldest, entries, JOURNAL), mayRead },

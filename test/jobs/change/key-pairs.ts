@@ -12,7 +12,7 @@ export const SCOPES = {
   rerun: { dedup: { key: 'doc', scope: 'live', rerun: true } },
   record: { dedup: { key: 'doc', scope: 'record' }, keep: { completed: '7d' } },
   throttle: { dedup: { key: 'doc', throttle: '1h' } },
-  debounce: { dedup: { key: 'doc', debounce: '1h' } },
+  debounce: { dedup: { key: 'doc', debounce: '1h', scope: 'pending' } },
 } as const
 
 /** `replace` is a cancel, and then an enqueue. */

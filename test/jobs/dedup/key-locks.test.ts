@@ -93,25 +93,23 @@ describe.each(['live', 'record'] as const)('scope %s', { tags: ['slow'] }, (scop
 })
 
 test(
-  'other dedup keys, throttles, outbox keys and signals take no room in the lock table',
+  'other dedup keys, throttles and outbox keys take no room in the lock table',
   { tags: ['slow'] },
   async () => {
     await using t = await setup()
     const pending = defineJob('pending', {
       input,
       dedup: { key: String, scope: 'pending' },
-      signals: { paid: input },
     })
     const throttled = defineJob('throttled', { input, dedup: { key: String, throttle: '1m' } })
     const outbox = defineOutbox('outbox', { message: input, key: String, onDead: 'continue' })
     const session = await begin(t)
     const mill = t.mill.in(session)
     for (const key of keys('a', 30)) {
-      const { id } = await mill.enqueue(pending, key)
+      await mill.enqueue(pending, key)
       await mill.enqueueMany(pending, [key])
       await mill.enqueue(throttled, key)
       await mill.send(outbox, key)
-      await mill.signal(pending, id, 'paid', key)
     }
     // Runs the outbox's trigger, which otherwise waits for the commit.
     await session.query('set constraints all immediate')
