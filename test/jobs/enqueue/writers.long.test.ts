@@ -47,9 +47,11 @@ test('8 writers enqueue 10 keys while their jobs of 2 ms run: none is lost, runs
   const end = performance.now() + DURATION_MS
   const piled: unknown[] = []
   let enqueued = 0
+  // A busy machine needs longer for enough calls.
+  const isOver = () => performance.now() >= end && enqueued > 100
 
   async function write(mill: (typeof clients)[number]['mill'], writer: number): Promise<void> {
-    for (let n = writer; performance.now() < end; n += 1) {
+    for (let n = writer; !isOver(); n += 1) {
       const result = await mill.enqueue(tick, { key: n % KEYS, sum: 1 })
       expect(result.id).toHaveLength(26)
       enqueued += 1
@@ -57,7 +59,7 @@ test('8 writers enqueue 10 keys while their jobs of 2 ms run: none is lost, runs
   }
 
   async function poll(): Promise<void> {
-    while (performance.now() < end) {
+    while (!isOver()) {
       // A call may add a job while another one is claimed and not yet held. All other calls merge.
       const { rows } = await t.sql.query(
         `select dedup_key, count(*)::int from ready group by 1 having count(*) > ${WRITERS}`,
@@ -73,7 +75,6 @@ test('8 writers enqueue 10 keys while their jobs of 2 ms run: none is lost, runs
     return ready + leases === 0
   })
   expect({ piled, overlaps }).toEqual({ piled: [], overlaps: 0 })
-  expect(enqueued).toBeGreaterThan(100)
   expect(done).toBe(enqueued)
   await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
