@@ -9,7 +9,7 @@ import { chromium } from 'playwright-core'
 import { packageFolder } from './tools.mjs'
 
 const PAGES =
-  'overview jobs failures queues queues/reports workers schedules streams locks outboxes audit server'
+  'overview jobs failures queues queues&id=reports workers schedules streams locks outboxes audit server'
 
 const { values, positionals } = parseArgs({
   options: { all: { type: 'boolean' } },
@@ -62,10 +62,8 @@ async function takeAll(url, width, colorScheme) {
   const folder = join(packageFolder, 'build', 'screenshots')
   const page = await browser.newPage({ viewport: { width, height: 980 }, colorScheme })
   for (const name of PAGES.split(' ')) {
-    // After a change of the fragment alone the browser would not wait for the responses.
-    await page.goto('about:blank')
-    await page.goto(`${url}#/${name === 'overview' ? '' : name}`, { waitUntil: 'networkidle' })
-    await page.screenshot({ path: join(folder, `${width}-${name.replace('/', '-')}.png`) })
+    await page.goto(`${url}?page=${name}`, { waitUntil: 'networkidle' })
+    await page.screenshot({ path: join(folder, `${width}-${name.replace('&id=', '-')}.png`) })
   }
   await openDeadJob(page, url)
   await page.screenshot({ path: join(folder, `${width}-job.png`) })
@@ -78,7 +76,7 @@ async function takeAll(url, width, colorScheme) {
  * @param {string} url
  */
 async function openDeadJob(page, url) {
-  await page.goto(`${url}#/jobs?state=dead&kind=charge-card`)
+  await page.goto(`${url}?page=jobs&state=dead&kind=charge-card`)
   await page.getByRole('link', { name: 'charge-card' }).first().click()
   await page.getByRole('heading', { name: 'History' }).waitFor()
 }
@@ -88,7 +86,7 @@ async function openDeadJob(page, url) {
  * @param {string} url
  */
 async function openWorkflow(page, url) {
-  await page.goto(`${url}#/jobs?kind=fulfil-order`)
+  await page.goto(`${url}?page=jobs&kind=fulfil-order`)
   await page.getByRole('link', { name: 'fulfil-order' }).first().click()
   await page.getByText(/^It is waiting for the signal/).waitFor()
   await page.getByRole('button', { name: 'Child jobs of prepare-parcel' }).click()

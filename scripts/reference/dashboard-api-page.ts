@@ -31,7 +31,11 @@ const FILES: readonly (readonly [name: string, title: string])[] = [
   ['overview', 'Session, overview, failures, doctor'],
   ['charts', 'Charts'],
   ['jobs', 'Jobs'],
-  ['operations', 'Queues, workers, schedules, streams, locks, outboxes'],
+  ['queues', 'Queues and workers'],
+  ['schedules', 'Schedules'],
+  ['streams', 'Streams'],
+  ['locks', 'Locks'],
+  ['outboxes', 'Outboxes'],
   ['actions', 'Enqueueing, all queues, removing a schedule, audit log'],
 ]
 

@@ -1,5 +1,5 @@
 import { createQueueMatcher } from '../core/queue-patterns.ts'
-import type { WorkerResponse } from './api-types/operations.ts'
+import type { WorkerResponse } from './api-types/queues.ts'
 
 export type WorkerStatus = 'live' | 'busy' | 'idle' | 'lost' | 'stopped'
 

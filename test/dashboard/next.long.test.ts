@@ -78,7 +78,8 @@ test('a route handler of Next.js serves the dashboard in production', async (con
     body: JSON.stringify({ queue: 'mail' }),
   })
   expect(changed.status).toBe(200)
-  if (!hasNoBrowser) await assertQueuePauses(await browser.open(`${address}#/queues/default`))
+  if (!hasNoBrowser)
+    await assertQueuePauses(await browser.open(`${address}?page=queues&id=default`))
 }, 600_000)
 
 async function addressIn(server: ChildProcessWithoutNullStreams): Promise<string> {

@@ -1,5 +1,5 @@
 import type { JobErrorResponse, GroupErrorResponse, StateName, WaitingName } from './jobs.ts'
-import type { QueueStateResponse } from './operations.ts'
+import type { QueueStateResponse } from './queues.ts'
 import type { Time } from './values.ts'
 
 /**

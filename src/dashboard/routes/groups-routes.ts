@@ -1,5 +1,5 @@
 import type { GroupRecord } from '../../index.ts'
-import type { GroupResponse, GroupsResponse } from '../api-types/operations.ts'
+import type { GroupResponse, GroupsResponse } from '../api-types/queues.ts'
 import type { Routes } from '../route.ts'
 import { timeOrNull } from './job-response.ts'
 import { checkSeesGroups } from './jobs-filter.ts'

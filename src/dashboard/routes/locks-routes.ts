@@ -1,4 +1,4 @@
-import type { LocksResponse, ReleaseResponse } from '../api-types/operations.ts'
+import type { LocksResponse, ReleaseResponse } from '../api-types/locks.ts'
 import { ConflictError } from '../http-error.ts'
 import { decisionFromRequest, cachedRoute, changeRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'

@@ -9,7 +9,7 @@ import type {
   QueueResponse,
   QueueStateResponse,
   QueuesResponse,
-} from '../api-types/operations.ts'
+} from '../api-types/queues.ts'
 import { ConflictError } from '../http-error.ts'
 import { queueLimitsText } from '../limits-text.ts'
 import { ifPermitted } from '../published-kind.ts'

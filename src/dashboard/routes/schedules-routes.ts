@@ -1,7 +1,7 @@
 import { JOB_OPTIONS } from '../../core/contracts/stored-options.ts'
 import { trackChange } from '../../core/contracts/unchanged.ts'
 import type { Mill, ScheduleOverview, ScheduleSearchOptions } from '../../index.ts'
-import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
+import type { ScheduleResponse, SchedulesResponse } from '../api-types/schedules.ts'
 import {
   decisionFromRequest,
   checkMayDelete,

@@ -1,7 +1,7 @@
 import { cappedCount, MAX_WAITING_EVENTS } from '../../core/counts.ts'
 import { defineStream, typed } from '../../index.ts'
 import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
-import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/operations.ts'
+import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/streams.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { cachedRoute, fixedRoute } from '../route.ts'
 

@@ -1,5 +1,5 @@
 import type { WorkerRecord } from '../../index.ts'
-import type { WorkerResponse } from '../api-types/operations.ts'
+import type { WorkerResponse } from '../api-types/queues.ts'
 import type { Routes } from '../route.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'

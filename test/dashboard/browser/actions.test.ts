@@ -282,7 +282,7 @@ test('workers are filtered while typing, and the text stays out of the address',
   await page.getByText('1 of 2 workers matches.').waitFor()
   await page.getByLabel('Status').selectOption('lost')
   await page.getByText('0 of 2 workers match.').waitFor()
-  expect(page.url()).toMatch(/#\/workers\?status=lost&hidden=name$/)
+  expect(page.url()).toMatch(/\?page=workers&status=lost&hidden=name$/)
 })
 
 test('a read-only viewer reads the audit log, and has none of these actions', async () => {

@@ -38,7 +38,7 @@ test('two servers behind a load balancer handle every action, and no URL contain
   const person = 'ada@example.org'
   await one.mill.enqueueMany(charge, orders(100))
   await one.mill.enqueue(charge, { order: person, amount: 1 }, { dedup: person })
-  const page = await open(`${front.origin}/admin/jobs/#/jobs`)
+  const page = await open(`${front.origin}/admin/jobs/?page=jobs`)
   const key = page.getByRole('searchbox', { name: 'Key' })
   await key.fill(person)
   await key.press('Enter')

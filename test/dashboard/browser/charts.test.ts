@@ -52,7 +52,7 @@ test('a read-only viewer chooses a range, a queue and a kind, which a reload kee
   await select(page, 'Queue').selectOption('mail')
   await shows(throughput, 'Completed 1,200')
   await select(page, 'Kind').selectOption('parcel')
-  expect(new URL(page.url()).hash).toBe('#/?last=7d&queue=mail&kind=parcel')
+  expect(new URL(page.url()).search).toBe('?page=overview&last=7d&queue=mail&kind=parcel')
   await page.reload()
   await shows(throughput, 'Completed 200')
   await shows(chart(page, 'Failures'), 'Failed runs 2')

@@ -147,7 +147,7 @@ test('the header finds a stream that the page has not loaded, in any case', asyn
   const { page } = await show({ fill: (mill) => mill.publish(orders, 1) })
   await page.getByRole('combobox', { name: 'Find' }).fill('ORDE')
   await page.getByRole('option', { name: 'Stream orders' }).click()
-  await expect.poll(() => page.url()).toContain('/streams/orders')
+  await expect.poll(() => page.url()).toContain('?page=streams&id=orders')
 })
 
 test('long names leave all columns of the overview in view', async () => {

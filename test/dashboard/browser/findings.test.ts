@@ -69,7 +69,7 @@ test('each finding links to its cause, also with the keyboard', async () => {
   await page.getByText('3 things need attention').waitFor()
 
   await follow('feed hangs', 'Open job')
-  await expect.poll(() => page.url()).toContain(`#/jobs/${hung}`)
+  await expect.poll(() => page.url()).toContain(`?page=jobs&id=${hung}`)
   await follow('feed dies', 'Open failures')
   await page.getByRole('table', { name: 'Failures' }).getByText('no account').first().waitFor()
   expect(page.url()).toContain('last=1d')

@@ -9,7 +9,7 @@ import { startChromium } from './chromium.ts'
 import { serve } from './serve.ts'
 
 export interface ShowOptions extends Partial<DashboardOptions<unknown>> {
-  /** The fragment to open: `/jobs?state=dead`. */
+  /** The route to open: `/jobs?state=dead`. */
   readonly at?: string
   /** Stores the data before the page is opened. */
   readonly fill?: (mill: Mill) => Promise<unknown>
@@ -24,8 +24,8 @@ export interface OpenDashboard extends Setup {
   readonly page: Page
   /** The dashboard's URL: `http://127.0.0.1:<port>/admin/jobs` */
   readonly address: string
-  /** Opens a fragment, as a link does, and waits for its data. */
-  go(fragment: string): Promise<void>
+  /** Opens a route, as a link in the page does, and waits for its data. */
+  go(route: string): Promise<void>
 }
 
 /** The browser fixture of a test file. */
@@ -102,15 +102,24 @@ export function useBrowser(): BrowserFixture {
       })
       cleanups.push(close)
       const address = `${origin}/admin/jobs`
-      const page = await open(`${address}#${at}`, context)
-      const go = async (fragment: string): Promise<void> => {
-        await page.goto(`${address}#${fragment}`)
+      const page = await open(address + urlOf(at), context)
+      const go = async (route: string): Promise<void> => {
+        await page.evaluate((url) => {
+          history.pushState(null, '', url)
+          dispatchEvent(new PopStateEvent('popstate'))
+        }, urlOf(route))
         await page.locator('.live time').waitFor()
         await expect.poll(() => page.locator('[aria-busy=true]').count()).toBe(0)
       }
       return { ...fixture, page, address, go }
     },
   }
+}
+
+/** The URL of a route that is written as a path: `/queues/mail?last=7d` is `?page=queues&id=mail&last=7d`. */
+export function urlOf(route: string): string {
+  const [, page, id, query] = /^\/([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/.exec(route) ?? []
+  return `?${[`page=${page || 'overview'}`, id && `id=${id}`, query].filter(Boolean).join('&')}`
 }
 
 function same(mill: Mill): Mill {

@@ -33,7 +33,7 @@ test.each(['/', '/admin/members'])(
     await page.getByRole('link', { name: NAME }).click()
     await page.getByRole('banner').getByText(NAME).waitFor()
     await expect.poll(() => page.title()).toContain(NAME)
-    await page.goto(`${page.url()}#/queues/default`)
+    await page.goto(`${page.url()}&page=queues&id=default`)
     await assertQueuePauses(page)
     await page.getByRole('link', { name: 'All members' }).click()
     await page.getByRole('table', { name: 'Members' }).waitFor()

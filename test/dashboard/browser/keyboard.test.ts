@@ -92,7 +92,8 @@ test('a new page takes the focus at once, and does not take it again', async () 
     const frame = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))
     await new Promise((resolve) => {
       new MutationObserver(resolve).observe(document.querySelector('main'), { childList: true })
-      location.hash = '#/locks'
+      history.pushState(null, '', '?page=locks')
+      dispatchEvent(new PopStateEvent('popstate'))
     })
     const first = document.activeElement.tagName
     document.querySelector('header input').focus()

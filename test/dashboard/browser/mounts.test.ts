@@ -13,7 +13,7 @@ test.each(Object.entries(SERVERS))('%s serves the dashboard to a browser', async
   await using t = await setup()
   await t.mill.enqueue(defineJob('mounted'))
   const origin = await start(dashboard(t.mill, { access: () => 'operate' }))
-  const page = await browser.open(`${origin}/admin/jobs#/queues/default`)
+  const page = await browser.open(`${origin}/admin/jobs?page=queues&id=default`)
   await assertQueuePauses(page)
   await page.close()
 })

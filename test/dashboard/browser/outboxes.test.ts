@@ -35,7 +35,7 @@ test.each([
   await page.evaluate(axe.source)
   expect(await findProblems(page)).toEqual([])
   await table.getByRole('link').click()
-  await page.waitForURL(`**/jobs/${id}`)
+  await page.waitForURL((url) => url.search === `?page=jobs&id=${id}`)
 })
 
 test('after a partial read the page does not say that no message is due', async () => {

@@ -79,7 +79,7 @@ test('behind a load balancer, the next read shows an action of another process',
   })
   onCleanup(server.close)
   // The clock stands still, so no cached response expires by itself.
-  const page = await open(`${server.origin}/#/queues/billing`)
+  const page = await open(`${server.origin}/?page=queues&id=billing`)
   await page.getByRole('button', { name: 'Pause queue' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Pause queue' }).click()
   const resume = page.getByRole('main').getByRole('button', { name: 'Resume queue' })

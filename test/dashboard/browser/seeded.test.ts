@@ -6,7 +6,7 @@ import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { between, oneOf, seededRandom } from '../../torture/random.ts'
 import type { Random } from '../../torture/random.ts'
-import { useBrowser } from './fixture.ts'
+import { urlOf, useBrowser } from './fixture.ts'
 import { serve } from './serve.ts'
 
 const { open, onCleanup } = useBrowser()
@@ -48,14 +48,14 @@ test.each([1, 2, 3])('after one refresh each page equals the database, seed %i',
       // Each timer of the page fires once.
       await page.clock.fastForward(REFRESH_MS)
       const shown = () => page.clock.runFor(1).then(() => view.read(page))
-      const message = `round ${round} at #${view.at}`
+      const message = `round ${round} at ${view.at}`
       await expect.poll(shown, { message, timeout: 20_000 }).toEqual(view.expected(stored))
     }
   }
 })
 
 async function openWithStoppedClock(origin: string, at: string): Promise<Page> {
-  const page = await open(`${origin}/#${at}`)
+  const page = await open(`${origin}/${urlOf(at)}`)
   await page.clock.install({ time: 0 })
   await page.reload()
   await page.locator('.live time').waitFor()

@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { KindOptionsResponse, KindsResponse } from '../../api-types/actions.ts'
 import { clock } from '../clock.ts'
-import { fragmentOf } from '../format/fragment.ts'
+import { routeUrl } from '../format/route-url.ts'
 import { enqueueOnce, readKindOptions } from '../store/mutate-once.ts'
 import { navigate } from '../store/route.ts'
 import { session, useMayOperate } from '../store/session.ts'
@@ -87,7 +87,7 @@ function EnqueueDialog({ kind, close }: { kind: string; close: () => void }): VN
       idField: 'id',
       inserted: 'The job was enqueued.',
     })
-    navigate(fragmentOf('jobs', id))
+    navigate(routeUrl('jobs', id))
   }
 
   const like = declared === undefined ? options?.like : null

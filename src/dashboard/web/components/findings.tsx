@@ -8,7 +8,7 @@ import type {
 import { traitsOf } from '../../../core/finding-rules.ts'
 import { causesFirst } from '../../../core/format/causes-first.ts'
 import { cureParts } from '../../../core/format/cure-parts.ts'
-import type { Route } from '../format/fragment.ts'
+import type { Route } from '../format/route-url.ts'
 import { sentence } from '../../../core/format/sentence.ts'
 import { OVERVIEW_PATH } from '../store/overview-path.ts'
 import { route } from '../store/route.ts'

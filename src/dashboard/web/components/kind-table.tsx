@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import type { KindResponse } from '../../api-types/overview.ts'
-import type { QueueResponse } from '../../api-types/operations.ts'
+import type { QueueResponse } from '../../api-types/queues.ts'
 import { percentileText } from '../format/duration.ts'
 import { percentText } from '../format/numbers.ts'
 import { Glyph } from './glyph.tsx'

@@ -1,14 +1,15 @@
 import type { ComponentChildren, VNode } from 'preact'
 import type { PageName } from '../../api-types/overview.ts'
-import { navigate, withHiddenNames } from '../store/route.ts'
+import { linkTo } from '../store/route.ts'
 import type { HiddenParams } from '../store/route.ts'
-import { fragmentOf } from '../format/fragment.ts'
+import { routeUrl } from '../format/route-url.ts'
+import type { Query } from '../format/route-url.ts'
 import { Name } from './labels.tsx'
 
 interface LinkProps {
   readonly page: PageName
   readonly of?: string | null
-  readonly query?: Parameters<typeof fragmentOf>[2]
+  readonly query?: Query
   /** Values that must not appear in the URL. */
   readonly hidden?: HiddenParams
   readonly children: ComponentChildren
@@ -25,14 +26,8 @@ export function Link({
   children,
   isRow = false,
 }: LinkProps): VNode {
-  const href = withHiddenNames(fragmentOf(page, of, query), hidden)
-  const open = (event: MouseEvent): void => {
-    if (hidden === undefined || event.ctrlKey || event.metaKey || event.shiftKey) return
-    event.preventDefault()
-    navigate(href, hidden)
-  }
   return (
-    <a href={href} onClick={open} data-row={isRow ? '' : undefined}>
+    <a {...linkTo(routeUrl(page, of, query), hidden)} data-row={isRow ? '' : undefined}>
       {children}
     </a>
   )

@@ -1,7 +1,7 @@
 import { TIME_RANGES } from '../../../core/time/time-ranges.ts'
 import type { PageName } from '../../api-types/overview.ts'
 import { WORKER_STATUSES } from '../../worker-filter.ts'
-import type { Route } from './fragment.ts'
+import type { Route } from './route-url.ts'
 import { STATE_FILTERS } from './states.ts'
 
 /** The values of the job list's `created`. */

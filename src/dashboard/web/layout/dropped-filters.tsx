@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { Glyph } from '../components/glyph.tsx'
-import { fragmentOf } from '../format/fragment.ts'
+import { routeUrl } from '../format/route-url.ts'
 import { hasDroppedFilters, navigate } from '../store/route.ts'
 import type { PageProps } from './page.tsx'
 
@@ -8,7 +8,7 @@ import type { PageProps } from './page.tsx'
 export function DroppedFilters({ route }: PageProps): VNode | null {
   if (!hasDroppedFilters(route)) return null
   const { page, of, query, hidden, lost, ignored } = route
-  const accept = (): void => navigate(fragmentOf(page, of, Object.fromEntries(query)), hidden, true)
+  const accept = (): void => navigate(routeUrl(page, of, Object.fromEntries(query)), hidden, true)
   return (
     <p class="error-banner dropped-filters" role="alert">
       <Glyph name="warn" tone="dead" />

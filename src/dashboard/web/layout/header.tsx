@@ -5,9 +5,10 @@ import { Name } from '../components/labels.tsx'
 import { member, memberUrl } from '../store/member.ts'
 import { OVERVIEW_PATH } from '../store/overview-path.ts'
 import { useQuery } from '../store/use-query.ts'
+import { linkTo } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
-import { PAGES, fragmentOf } from '../format/fragment.ts'
+import { PAGES, routeUrl } from '../format/route-url.ts'
 import { countText } from '../format/numbers.ts'
 import { Icon, PAGE_INFO } from './page-info.tsx'
 import { Search } from './search.tsx'
@@ -37,7 +38,7 @@ export function Header({ page }: { page: PageName }): VNode {
           {PAGES.map(([name, title], at) => (
             <a
               key={name}
-              href={fragmentOf(name)}
+              {...linkTo(routeUrl(name))}
               data-key={at < 10 ? String((at + 1) % 10) : undefined}
               aria-current={name === page ? 'page' : undefined}
             >
@@ -72,7 +73,7 @@ function Brand(): VNode {
   const title = useValue(session)?.title
   return (
     <>
-      <a class="brand" href="#/">
+      <a class="brand" {...linkTo(routeUrl('overview'))}>
         <Icon path={LOGO} /> Millrace
       </a>
       <bdi class="env" title={title}>

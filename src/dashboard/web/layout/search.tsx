@@ -51,7 +51,7 @@ export function Search(): VNode {
     setText('')
     setOpen(false)
     input.current?.blur()
-    navigate(suggestion.fragment, suggestion.hidden)
+    navigate(suggestion.url, suggestion.hidden)
   }
 
   function press(event: KeyboardEvent): void {

@@ -5,7 +5,8 @@ import { Link } from '../components/link.tsx'
 import { Select } from '../components/select.tsx'
 import { EmptyPage, Table } from '../components/table.tsx'
 import { Moment } from '../components/time.tsx'
-import { fragmentOf } from '../format/fragment.ts'
+import { queryText, routeUrl } from '../format/route-url.ts'
+import type { Query } from '../format/route-url.ts'
 import { capitalized } from '../../../core/format/sentence.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
@@ -19,7 +20,7 @@ const TYPES = [...DECISION_TYPES].map(
 /** Who changed what, newest first. */
 export function AuditPage({ route }: PageProps): VNode {
   const [what, name, cursor] = ['what', 'name', 'cursor'].map((key) => route.query.get(key) ?? '')
-  const path = fragmentOf('audit', null, { what, name, cursor }).replace('#/audit', 'decisions')
+  const path = `decisions${queryText({ what, name, cursor })}`
   const query = useQuery<AuditResponse>(path)
   const { data } = query
   return (
@@ -88,6 +89,6 @@ export function AuditPage({ route }: PageProps): VNode {
   )
 }
 
-function show(fields: Parameters<typeof fragmentOf>[2]): void {
-  navigate(fragmentOf('audit', null, fields))
+function show(fields: Query): void {
+  navigate(routeUrl('audit', null, fields))
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { LockResponse, LocksResponse, ReleaseResponse } from '../../api-types/operations.ts'
+import type { LockResponse, LocksResponse, ReleaseResponse } from '../../api-types/locks.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { showDialog } from '../components/dialog-host.tsx'

@@ -4,7 +4,7 @@ import type {
   LaggingKeyResponse,
   OutboxResponse,
   OutboxesResponse,
-} from '../../api-types/operations.ts'
+} from '../../api-types/outboxes.ts'
 import { MAX_HALTED_KEYS } from '../../../core/counts.ts'
 import { messageLine } from '../../../core/query-errors.ts'
 import { ErrorFields } from '../components/error-text.tsx'

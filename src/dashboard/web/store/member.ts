@@ -1,3 +1,5 @@
+import { queryText } from '../format/route-url.ts'
+
 const isFleet = document.querySelector('#page[data-fleet]') !== null
 
 /** The member that this page shows. Choosing another one loads a new page, so no data or dialog carries over. */
@@ -10,8 +12,6 @@ export const isMemberList: boolean = isFleet && member === null
 /** The URL of a member's dashboard, or with null of the list. */
 export function memberUrl(name: string | null): string {
   const url = new URL(location.href)
-  url.hash = ''
-  if (name === null) url.searchParams.delete('member')
-  else url.searchParams.set('member', name)
+  url.search = queryText({ member: name })
   return url.href
 }

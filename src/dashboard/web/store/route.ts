@@ -1,8 +1,9 @@
 import type { JobErrorResponse } from '../../api-types/jobs.ts'
-import { parseFragment } from '../format/fragment.ts'
-import type { Route } from '../format/fragment.ts'
+import { parseRoute } from '../format/route-url.ts'
+import type { Route } from '../format/route-url.ts'
 import { checkQuery } from '../format/parameters.ts'
 import type { CheckedQuery } from '../format/parameters.ts'
+import { member } from './member.ts'
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
@@ -47,7 +48,7 @@ function current(): FullRoute {
   // A plain link or a typed URL creates an entry without a state.
   if (history.state?.entry === undefined) history.replaceState(toState(history.state ?? {}), '')
   const { entry, ...hidden }: HiddenParams & { entry: string } = history.state
-  const parsed = parseFragment(location.hash)
+  const parsed = parseRoute(location.search)
   const named = parsed.query.getAll('hidden')
   for (const name of HIDDEN_FILTERS.keys()) parsed.query.delete('hidden', name)
   const lost = named.flatMap((name) => (name in hidden ? [] : (HIDDEN_FILTERS.get(name) ?? [])))
@@ -63,22 +64,38 @@ export function hasDroppedFilters({ lost, ignored }: FullRoute): boolean {
   return lost.length > 0 || ignored.length > 0
 }
 
-/** Adds the names of the hidden filters to a fragment. */
-export function withHiddenNames(fragment: string, hidden: HiddenParams = {}): string {
-  const { query } = parseFragment(fragment)
+/** Completes the URL of a route with the member of a fleet, and the names of the hidden filters. */
+function fullUrl(url: string, hidden: HiddenParams = {}): string {
+  const query = new URLSearchParams(url)
+  if (member !== null) query.set('member', member)
   for (const [name, value] of Object.entries(hidden)) {
     const isSet = HIDDEN_FILTERS.has(name) && value !== ''
     if (isSet && !query.has('hidden', name)) query.append('hidden', name)
   }
-  return query.size === 0 ? fragment : `${fragment.split('?')[0]}?${query.toString()}`
+  return `?${query.toString()}`
 }
 
-/** Navigates to a fragment. `replace` replaces the current history entry, for example while typing a filter. */
-export function navigate(fragment: string, hidden: HiddenParams = {}, replace = false): void {
-  const url = withHiddenNames(fragment, hidden)
-  if (replace) history.replaceState(toState(hidden), '', url)
-  else history.pushState(toState(hidden), '', url)
+/** Navigates to the URL of a route. `replace` replaces the current history entry, for example while typing a filter. */
+export function navigate(url: string, hidden: HiddenParams = {}, replace = false): void {
+  if (replace) history.replaceState(toState(hidden), '', fullUrl(url, hidden))
+  else history.pushState(toState(hidden), '', fullUrl(url, hidden))
   updateRoute()
+}
+
+/** The properties of a link to a route. A plain click follows it without loading the page again. */
+export function linkTo(
+  url: string,
+  hidden?: HiddenParams,
+): { readonly href: string; onClick(event: MouseEvent): void } {
+  const href = fullUrl(url, hidden)
+  return {
+    href,
+    onClick(event) {
+      if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return
+      event.preventDefault()
+      navigate(url, hidden, hidden === undefined && href === location.search)
+    },
+  }
 }
 
 function updateRoute(): void {

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { TIME_RANGES } from '../../../../core/time/time-ranges.ts'
 import type { TimeRange } from '../../../../core/time/time-ranges.ts'
 import type { ChartKindsResponse, ChartsResponse } from '../../../api-types/charts.ts'
-import { fragmentOf } from '../../format/fragment.ts'
+import { routeUrl } from '../../format/route-url.ts'
 import { navigate, route } from '../../store/route.ts'
 import { useQuery } from '../../store/use-query.ts'
 import { useValue } from '../../store/value.ts'
@@ -27,7 +27,7 @@ export function useChartKinds(): ChartKindsResponse['kinds'] | null {
 
 /**
  * Throughput, failures, wait time, run time and backlog. The viewer chooses a range, a kind and, unless the page has one, a queue.
- * The choice is in the fragment, so that it can be linked to.
+ * The choice is in the URL, so that it can be linked to.
  */
 export function Charts(props: { queue?: string }): VNode {
   const { page, of, query, hidden } = useValue(route)
@@ -44,7 +44,7 @@ export function Charts(props: { queue?: string }): VNode {
     known.filter((each) => name === '' || each.queue === name).map((each) => each.kind)
 
   function choose(changes: Readonly<Record<string, string>>): void {
-    navigate(fragmentOf(page, of, { ...Object.fromEntries(query), ...changes }), hidden, true)
+    navigate(routeUrl(page, of, { ...Object.fromEntries(query), ...changes }), hidden, true)
   }
 
   return (

@@ -14,7 +14,7 @@ import { Moment } from '../../components/time.tsx'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
 import { queryState, useQuery } from '../../store/use-query.ts'
 import { navigate } from '../../store/route.ts'
-import { fragmentOf } from '../../format/fragment.ts'
+import { routeUrl } from '../../format/route-url.ts'
 import { FailureRow } from './failure-row.tsx'
 
 const PERIODS = [
@@ -121,7 +121,7 @@ export function FailuresPage({ route }: PageProps): VNode {
 }
 
 function set(filter: { last: string; kind: string }): void {
-  navigate(fragmentOf('failures', null, filter), {}, true)
+  navigate(routeUrl('failures', null, filter), {}, true)
 }
 
 function kindsOf(chosen: string): readonly (readonly [string, string])[] {

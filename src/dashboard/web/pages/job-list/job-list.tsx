@@ -8,7 +8,7 @@ import { showBulkDialog } from '../../components/bulk-dialog.tsx'
 import type { Bulk, BulkVerb } from '../../components/bulk-verbs.ts'
 import { hasDroppedFilters, navigate } from '../../store/route.ts'
 import { useMayOperate, session } from '../../store/session.ts'
-import { fragmentOf } from '../../format/fragment.ts'
+import { routeUrl } from '../../format/route-url.ts'
 import { capitalized } from '../../../../core/format/sentence.ts'
 import { statusOf, JOB_STATUSES } from '../../format/states.ts'
 import { Filters } from './filters.tsx'
@@ -76,7 +76,7 @@ export function JobList({ route }: PageProps): VNode {
       <SearchBox
         filters={filters}
         set={show}
-        repeat={() => navigate(location.hash, hidden, true)}
+        repeat={() => navigate(location.search, hidden, true)}
       />
       <Filters filters={filters} set={show} />
       <SearchStatus jobs={jobs} />
@@ -138,7 +138,7 @@ function selectionOf(jobs: readonly JobRowResponse[], filter: JobsFilter): Bulk[
 
 function show(next: JobFilters): void {
   const { query, hidden } = filtersToRoute(next)
-  navigate(fragmentOf('jobs', null, query), hidden)
+  navigate(routeUrl('jobs', null, query), hidden)
 }
 
 /** How the rows differ from the fresh page. */

@@ -1,6 +1,5 @@
 import type { VNode } from 'preact'
 import { MomentInput } from '../../components/moment-input.tsx'
-import { parseFragment } from '../../format/fragment.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { navigate } from '../../store/route.ts'
 import type { HiddenParams } from '../../store/route.ts'
@@ -26,13 +25,10 @@ export function ListEnd({ filters, hidden, jobs, count, show }: ListEndProps): V
 
   function turnTo(cursor: string, newer: readonly string[]): void {
     // The URL keeps a dropped filter, so that the next page names it too.
-    const { query } = parseFragment(location.hash)
+    const query = new URLSearchParams(location.search)
     query.delete('cursor')
     if (cursor !== '') query.set('cursor', cursor)
-    navigate(query.size === 0 ? '#/jobs' : `#/jobs?${query.toString()}`, {
-      ...hidden,
-      trail: newer,
-    })
+    navigate(`?${query.toString()}`, { ...hidden, trail: newer })
     scrollTo(0, 0)
   }
 

@@ -6,7 +6,7 @@ import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
 import { enqueueOnce } from '../../store/mutate-once.ts'
 import { navigate } from '../../store/route.ts'
-import { fragmentOf } from '../../format/fragment.ts'
+import { routeUrl } from '../../format/route-url.ts'
 import { indentJson } from '../../format/indent-json.ts'
 import { Checkbox, filledFields, ReasonField, TextField } from '../../components/fields.tsx'
 
@@ -36,7 +36,7 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       idField: 'newId',
       inserted: `A copy of ${job.kind} was enqueued.`,
     })
-    navigate(fragmentOf('jobs', copied.id))
+    navigate(routeUrl('jobs', copied.id))
   }
   return (
     <FormDialog

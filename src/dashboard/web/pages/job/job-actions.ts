@@ -5,7 +5,7 @@ import { endHold, resume } from '../queue-list/queue-actions.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
 import type { Bulk } from '../../components/bulk-verbs.ts'
 import { navigate } from '../../store/route.ts'
-import { fragmentOf } from '../../format/fragment.ts'
+import { routeUrl } from '../../format/route-url.ts'
 
 type Job = Pick<JobDetailsResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt' | 'messageOrder'>
 type JobWithState = Job & Pick<JobResponse, 'state' | 'waiting'>
@@ -70,7 +70,7 @@ export function remove(job: ShownJob): void {
     ...oneJob(job),
     verb: 'Delete',
     changed({ applied }) {
-      if (applied > 0) navigate(fragmentOf('jobs'), {}, true)
+      if (applied > 0) navigate(routeUrl('jobs'), {}, true)
     },
   })
 }

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { BacklogResponse } from '../../../api-types/operations.ts'
+import type { BacklogResponse } from '../../../api-types/queues.ts'
 import { GroupText } from '../../components/decision-text.tsx'
 import { distanceText } from '../../format/duration.ts'
 import { pluralize } from '../../format/numbers.ts'

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { QueueResponse, QueueStateResponse } from '../../../api-types/operations.ts'
+import type { QueueResponse, QueueStateResponse } from '../../../api-types/queues.ts'
 import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
 import { useSeen } from '../../store/use-seen.ts'

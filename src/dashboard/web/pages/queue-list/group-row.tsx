@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { GroupResponse } from '../../../api-types/operations.ts'
+import type { GroupResponse } from '../../../api-types/queues.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
 import { ActionButton } from '../../components/action-button.tsx'
 import { showDialog } from '../../components/dialog-host.tsx'

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { GroupsResponse } from '../../../api-types/operations.ts'
+import type { GroupsResponse } from '../../../api-types/queues.ts'
 import type { GroupsQuery } from '../../../api-types/requests.ts'
 import type { LimitsResponse } from '../../../api-types/values.ts'
 import { Empty, Table } from '../../components/table.tsx'

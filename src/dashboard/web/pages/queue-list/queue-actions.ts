@@ -1,4 +1,4 @@
-import type { QueueChangeResponse } from '../../../api-types/operations.ts'
+import type { QueueChangeResponse } from '../../../api-types/queues.ts'
 import type { QueueRequest } from '../../../api-types/requests.ts'
 import type { QueueLimitsResponse } from '../../../api-types/values.ts'
 import { queueLimitsText } from '../../../limits-text.ts'

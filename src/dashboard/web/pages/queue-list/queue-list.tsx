@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { QueueResponse, QueuesResponse } from '../../../api-types/operations.ts'
+import type { QueueResponse, QueuesResponse } from '../../../api-types/queues.ts'
 import type { KindResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'

@@ -7,7 +7,7 @@ import type {
   QueuesResponse,
   WorkersResponse,
   DecisionsResponse,
-} from '../../../api-types/operations.ts'
+} from '../../../api-types/queues.ts'
 import { Page } from '../../layout/page.tsx'
 import { ActionButton } from '../../components/action-button.tsx'
 import { showDialog } from '../../components/dialog-host.tsx'

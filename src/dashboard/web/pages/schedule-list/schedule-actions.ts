@@ -1,5 +1,5 @@
 import type { PauseScheduleResponse, RunScheduleResponse } from '../../../api-types/actions.ts'
-import type { ScheduleResponse } from '../../../api-types/operations.ts'
+import type { ScheduleResponse } from '../../../api-types/schedules.ts'
 import { filledFields } from '../../components/fields.tsx'
 import { enqueueOnce } from '../../store/mutate-once.ts'
 import { mutate } from '../../store/mutate.ts'

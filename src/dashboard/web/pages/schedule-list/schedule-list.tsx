@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
-import type { SchedulesResponse } from '../../../api-types/operations.ts'
+import type { SchedulesResponse } from '../../../api-types/schedules.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Link } from '../../components/link.tsx'
 import { Empty, EmptyPage, Table } from '../../components/table.tsx'
-import { fragmentOf } from '../../format/fragment.ts'
+import { queryText, routeUrl } from '../../format/route-url.ts'
 import { navigate } from '../../store/route.ts'
 import { useQuery } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
@@ -14,7 +14,7 @@ import { ScheduleRow } from './schedule-row.tsx'
 export function SchedulesPage({ route }: PageProps): VNode {
   const [text, cursor] = [route.query.get('text') ?? '', route.query.get('cursor') ?? '']
   const params = route.of === null ? { limit: '100', text, cursor } : { name: route.of }
-  const path = fragmentOf('schedules', null, params).replace('#/', '')
+  const path = `schedules${queryText(params)}`
   const query = useQuery<SchedulesResponse>(path)
   useLayoutEffect(() => {
     scrollTo(0, 0)
@@ -76,7 +76,7 @@ function SearchForm({ text }: { readonly text: string }): VNode {
   useLayoutEffect(() => setDraft(text), [text])
   const submit = (event: Event): void => {
     event.preventDefault()
-    navigate(fragmentOf('schedules', null, { text: draft.trim() }))
+    navigate(routeUrl('schedules', null, { text: draft.trim() }))
   }
   return (
     <form class="filters open" onSubmit={submit}>

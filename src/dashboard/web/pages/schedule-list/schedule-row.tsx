@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { ScheduleResponse } from '../../../api-types/operations.ts'
+import type { ScheduleResponse } from '../../../api-types/schedules.ts'
 import { ActionButton } from '../../components/action-button.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { RelativeTime, ZonedMoment } from '../../components/time.tsx'

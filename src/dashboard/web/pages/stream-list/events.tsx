@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { EventsResponse } from '../../../api-types/operations.ts'
+import type { EventsResponse } from '../../../api-types/streams.ts'
 import { Json } from '../../components/document.tsx'
 import { Empty } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'

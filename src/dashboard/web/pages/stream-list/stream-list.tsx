@@ -4,7 +4,7 @@ import type {
   ConsumerResponse,
   StreamResponse,
   StreamsResponse,
-} from '../../../api-types/operations.ts'
+} from '../../../api-types/streams.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { EmptyPage, Table } from '../../components/table.tsx'

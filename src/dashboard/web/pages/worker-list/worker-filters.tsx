@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
-import type { WorkerResponse } from '../../../api-types/operations.ts'
+import type { WorkerResponse } from '../../../api-types/queues.ts'
 import { WORKER_STATUSES } from '../../../worker-filter.ts'
 import { TextField } from '../../components/fields.tsx'
 import { Select } from '../../components/select.tsx'
-import { fragmentOf } from '../../format/fragment.ts'
+import { routeUrl } from '../../format/route-url.ts'
 import { capitalized } from '../../../../core/format/sentence.ts'
 import { navigate } from '../../store/route.ts'
 import type { FullRoute } from '../../store/route.ts'
@@ -27,7 +27,7 @@ export function WorkerFilters({
     value: filter[name],
     set(value) {
       const { text, ...query } = { ...filter, [name]: value }
-      navigate(fragmentOf('workers', route.of, query), { name: text }, true)
+      navigate(routeUrl('workers', route.of, query), { name: text }, true)
     },
   })
   const names = (of: 'queues' | 'kinds'): readonly string[] =>
@@ -53,7 +53,7 @@ export function WorkerFilters({
           <button
             type="button"
             class="quiet"
-            onClick={() => navigate(fragmentOf('workers', route.of), {}, true)}
+            onClick={() => navigate(routeUrl('workers', route.of), {}, true)}
           >
             Clear all
           </button>

@@ -3,7 +3,7 @@ import type {
   LimitResponse,
   RunningJobResponse,
   WorkerResponse,
-} from '../../../api-types/operations.ts'
+} from '../../../api-types/queues.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { Table } from '../../components/table.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
