@@ -21,11 +21,13 @@ test('a schedule beyond the first page is reached by paging, searching and its l
   await expect.poll(() => rows.count()).toBe(100)
   await page.getByRole('link', { name: 'Next page' }).click()
   await expect.poll(() => rows.count()).toBe(5)
+  expect(new URL(page.url()).search).toBe('?page=schedules&hidden=after')
 
   await search('nobody')
   await page.getByText('No schedules match.').waitFor()
   await search('203')
   await expect.poll(() => rows.allTextContents()).toEqual(['user/203'])
+  expect(new URL(page.url()).search).toBe('?page=schedules&hidden=search')
 
   await go('/schedules/user%2F204')
   await page.getByRole('button', { name: 'Run now' }).waitFor()

@@ -2,6 +2,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { formatTimestamps } from '../format/moment.ts'
 import { showFailure } from '../store/notice.ts'
+import { route } from '../store/route.ts'
 import { useAction } from '../store/use-action.ts'
 import { ErrorMessage } from './fields.tsx'
 import { useTimeContext } from './time.tsx'
@@ -21,6 +22,8 @@ export function Dialog({ title, close, children }: DialogProps): VNode {
     element?.showModal()
     return () => element?.close()
   }, [])
+  // A dialog belongs to the page from which it was opened.
+  useLayoutEffect(() => route.listen(() => dialog.current?.close()), [])
   // The event also follows an unmount, and must then not close the dialog that has replaced this one.
   const onClose = (): void => (dialog.current === null ? undefined : close())
   return (

@@ -15,7 +15,8 @@ import { SchedulesPage } from '../pages/schedule-list/schedule-list.tsx'
 import { StreamsPage } from '../pages/stream-list/stream-list.tsx'
 import { WorkersPage } from '../pages/worker-list/worker-list.tsx'
 import { isMemberList } from '../store/member.ts'
-import { route, scrollPositions } from '../store/route.ts'
+import { restoreScroll } from '../store/place.ts'
+import { route } from '../store/route.ts'
 import { useSessionPolling } from '../store/session.ts'
 import { theme } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
@@ -65,10 +66,7 @@ export function App(): VNode {
     }
     isFirst.current = false
   }, [key])
-  useEffect(() => {
-    const top = scrollPositions.get(current.entry)
-    if (top !== undefined) scrollTo(0, top)
-  }, [current.entry])
+  useEffect(() => restoreScroll(current.entry), [current.entry])
   if (error?.kind === 'no-access')
     return (
       <main class="alone">

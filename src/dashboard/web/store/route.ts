@@ -4,6 +4,7 @@ import type { Route } from '../format/route-url.ts'
 import { checkQuery } from '../format/parameters.ts'
 import type { CheckedQuery } from '../format/parameters.ts'
 import { member } from './member.ts'
+import { rememberScroll, storePlaces } from './place.ts'
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
@@ -17,6 +18,8 @@ export interface HiddenParams {
   readonly dedupKey?: string
   readonly search?: string
   readonly name?: string
+  /** The cursor of the list of schedules, which encodes a name. */
+  readonly after?: string
   /** The cursors of the newer pages of a list, for paging back. */
   readonly trail?: readonly string[]
   /** The error of a group of failures. */
@@ -29,6 +32,7 @@ const HIDDEN_FILTERS: ReadonlyMap<string, string> = new Map([
   ['search', 'search text'],
   ['name', 'name'],
   ['error', 'error'],
+  ['after', 'position'],
 ])
 
 export interface FullRoute extends Route, CheckedQuery {
@@ -40,9 +44,6 @@ export interface FullRoute extends Route, CheckedQuery {
 }
 
 export const route: Value<FullRoute> = createValue(current())
-
-/** How far the viewer had scrolled in each history entry when they left it. */
-export const scrollPositions: Map<string, number> = new Map()
 
 function current(): FullRoute {
   // A plain link or a typed URL creates an entry without a state.
@@ -99,10 +100,14 @@ export function linkTo(
 }
 
 function updateRoute(): void {
-  scrollPositions.set(route.get().entry, scrollY)
+  rememberScroll(route.get().entry)
   route.set(current())
 }
 
 // The browser would restore the position before the page is rendered.
 history.scrollRestoration = 'manual'
 addEventListener('popstate', updateRoute)
+addEventListener('pagehide', () => {
+  rememberScroll(route.get().entry)
+  storePlaces()
+})

@@ -1,5 +1,4 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import { MAX_FAILURE_GROUPS } from '../../../../core/counts.ts'
 import type {
   FailureResponse,
@@ -13,6 +12,7 @@ import { EmptyPage, Table } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
 import { OVERVIEW_PATH } from '../../store/overview-path.ts'
 import { queryState, useQuery } from '../../store/use-query.ts'
+import { useOpenedRow } from '../../store/place.ts'
 import { navigate } from '../../store/route.ts'
 import { routeUrl } from '../../format/route-url.ts'
 import { FailureRow } from './failure-row.tsx'
@@ -33,7 +33,7 @@ export function FailuresPage({ route }: PageProps): VNode {
   const params = new URLSearchParams({ last, byCause: 'true', ...(kind === '' ? {} : { kind }) })
   const path = `failures?${params.toString()}`
   const query = useQuery<FailuresResponse>(path)
-  const [opened, open] = useState<string | null>(null)
+  const [opened, open] = useOpenedRow(route.entry, null)
   const { data } = query
   // The error that a link has named comes first, and is open.
   const linked = route.query.get('error')

@@ -6,13 +6,14 @@ import type { PageProps } from '../../layout/page.tsx'
 import { Link } from '../../components/link.tsx'
 import { Empty, EmptyPage, Table } from '../../components/table.tsx'
 import { queryText, routeUrl } from '../../format/route-url.ts'
+import { useOpenedRow } from '../../store/place.ts'
 import { navigate } from '../../store/route.ts'
 import { useQuery } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
 /** A page of schedules, or the one that the route names, with their next times and last jobs. */
 export function SchedulesPage({ route }: PageProps): VNode {
-  const [text, cursor] = [route.query.get('text') ?? '', route.query.get('cursor') ?? '']
+  const { search: text = '', after: cursor = '' } = route.hidden
   const params = route.of === null ? { limit: '100', text, cursor } : { name: route.of }
   const path = `schedules${queryText(params)}`
   const query = useQuery<SchedulesResponse>(path)
@@ -20,7 +21,7 @@ export function SchedulesPage({ route }: PageProps): VNode {
     scrollTo(0, 0)
   }, [cursor])
   const isPartial = route.of !== null || text !== '' || cursor !== ''
-  const [opened, open] = useState(route.of)
+  const [opened, open] = useOpenedRow(route.entry, route.of)
   const { data } = query
   const schedules = data?.schedules ?? []
   const isEmpty = data !== null && schedules.length === 0
@@ -62,7 +63,7 @@ export function SchedulesPage({ route }: PageProps): VNode {
       <div class="actions">
         {isPartial ? <Link page="schedules">All schedules</Link> : null}
         {data?.next ? (
-          <Link page="schedules" query={{ text, cursor: data.next }}>
+          <Link page="schedules" hidden={{ search: text, after: data.next }}>
             Next page
           </Link>
         ) : null}
@@ -76,7 +77,7 @@ function SearchForm({ text }: { readonly text: string }): VNode {
   useLayoutEffect(() => setDraft(text), [text])
   const submit = (event: Event): void => {
     event.preventDefault()
-    navigate(routeUrl('schedules', null, { text: draft.trim() }))
+    navigate(routeUrl('schedules'), { search: draft.trim() })
   }
   return (
     <form class="filters open" onSubmit={submit}>

@@ -1,5 +1,4 @@
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import { MAX_LISTED_WORKERS } from '../../../../core/counts.ts'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type { WorkerResponse, WorkersResponse } from '../../../api-types/queues.ts'
@@ -7,6 +6,7 @@ import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { EmptyPage, Table } from '../../components/table.tsx'
 import type { Column } from '../../components/table.tsx'
+import { useOpenedRow } from '../../store/place.ts'
 import { useQuery } from '../../store/use-query.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
@@ -29,7 +29,7 @@ const COLUMNS: readonly Column[] = [
 export function WorkersPage({ route }: PageProps): VNode {
   const command = useCommand('work')
   const query = useQuery<WorkersResponse>('workers')
-  const [opened, open] = useState(route.of)
+  const [opened, open] = useOpenedRow(route.entry, route.of)
   const { data } = query
   const all = data?.workers ?? []
   const workers = filterWorkers(all, filterOf(route))
