@@ -31,6 +31,21 @@ test('the route opens no client on import, survives a failed open, and admits on
   expect((await route(request('customer'))).ok).toBe(false)
 })
 
+test('the route sends a missing user to the login, with the way back under a sub-path', async () => {
+  await using t = await setup()
+  const route = await loadCode(['docs/guide/nextjs.md', 'board.fetch'], {
+    dashboard,
+    getMill: () => t.mill,
+    currentUser: () => undefined,
+    process: { env: { BASE_PATH: '/ops' } },
+  }).execute<(request: Request) => Promise<Response>>(undefined, 'GET')
+
+  const { headers } = await route(new Request('http://localhost/admin/jobs?page=jobs&id=7'))
+  const login = new URL(headers.get('location') ?? '', 'http://localhost')
+  expect(login.pathname).toBe('/ops/login')
+  expect(login.searchParams.get('next')).toBe('/ops/admin/jobs?page=jobs&id=7')
+})
+
 test('the route compiles', () => {
   const route = `${snippet('nextjs.md', 'board.fetch').replaceAll(/^import .*\/lib\/.*$/gm, '')}
     ${snippet('nextjs.md', 'function getMill')}

@@ -45,7 +45,7 @@ test('a viewer who is signed out or has no access sees a message', async () => {
   access = new Response('<form>', { status: 200, headers: { 'content-type': 'text/html' } })
   await page.getByText('You are signed out.').waitFor()
   access = 'operate'
-  await page.getByRole('link', { name: 'Reload the page' }).click()
+  await page.getByRole('link', { name: 'Sign in' }).click()
   await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
   access = 'none'
   await page.getByText('You have no access to this dashboard').waitFor()

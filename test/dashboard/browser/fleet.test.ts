@@ -29,12 +29,16 @@ test.each(['/', '/admin/members'])(
   async (path) => {
     const { fleet, origin } = await serveFleet({ [NAME]: await freshMember() })
     await (await fleet.get(NAME)).enqueue(defineJob('mounted'))
-    const page = await browser.open(origin + path)
+    const page = await browser.open(`${origin}${path}?page=queues&id=default`)
     await page.getByRole('link', { name: NAME }).click()
     await page.getByRole('banner').getByText(NAME).waitFor()
     await expect.poll(() => page.title()).toContain(NAME)
-    await page.goto(`${page.url()}&page=queues&id=default`)
     await assertQueuePauses(page)
+    await page.getByRole('banner').getByRole('link', { name: 'Locks' }).click()
+    expect(Object.fromEntries(new URL(page.url()).searchParams)).toEqual({
+      page: 'locks',
+      member: NAME,
+    })
     await page.getByRole('link', { name: 'All members' }).click()
     await page.getByRole('table', { name: 'Members' }).waitFor()
     expect(page.url()).toBe(origin + path)

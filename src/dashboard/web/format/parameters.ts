@@ -22,7 +22,10 @@ function isOneOf(known: readonly string[]): Check {
   return (value) => known.includes(value)
 }
 
-/** The parameters that each page reads from its URL. A page never sees another one. */
+/**
+ * The parameters that each page reads from its URL. A page never sees another one. Servers log URLs, so text that a viewer
+ * types belongs in `HiddenParams`. The `error` of a failure is a hash, and these cursors hold only ids and times.
+ */
 const PARAMETERS: Partial<Record<PageName, Readonly<Record<string, Check>>>> = {
   overview: { last: isOneOf(TIME_RANGES), queue: isText, kind: isText },
   jobs: {
@@ -39,7 +42,6 @@ const PARAMETERS: Partial<Record<PageName, Readonly<Record<string, Check>>>> = {
   failures: { last: isText, kind: isText, error: isText },
   queues: { last: isOneOf(TIME_RANGES), kind: isText },
   workers: { queue: isText, kind: isText, status: isOneOf(WORKER_STATUSES) },
-  schedules: { text: isText, cursor: isText },
   audit: { what: isText, name: isText, cursor: isText },
 }
 
@@ -49,14 +51,19 @@ export interface CheckedQuery {
   readonly ignored: readonly string[]
 }
 
-/** Keeps the first valid value of each parameter that the page reads. */
-export function checkQuery({ page, query: given }: Route): CheckedQuery {
-  const checks = new Map(Object.entries(PARAMETERS[page] ?? {}))
+/**
+ * Keeps the first valid value of each parameter that the page reads. On a list, any other parameter may be a mistyped filter.
+ * Elsewhere it cannot change what is meant, and was probably added by a login or a mail tool, as `utm_source` always is.
+ */
+export function checkQuery({ page, of, query: given }: Route): CheckedQuery {
+  const isJob = page === 'jobs' && of !== null
+  const checks = new Map(Object.entries(isJob ? {} : (PARAMETERS[page] ?? {})))
+  const isList = of === null && page !== 'overview'
   const query = new URLSearchParams()
   const ignored: string[] = []
   for (const [name, value] of given) {
     const check = checks.get(name)
-    if (check !== undefined && value === '') continue
+    if (check === undefined ? !isList || name.startsWith('utm_') : value === '') continue
     if (check?.(value) === true && !query.has(name)) query.set(name, value)
     else ignored.push(`${name}=${value}`)
   }

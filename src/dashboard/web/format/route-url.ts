@@ -31,7 +31,7 @@ export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
 export function parseRoute(search: string): Route {
   const query = new URLSearchParams(search)
   const page = PAGES.find(([known]) => known === query.get('page'))?.[0]
-  const of = page === undefined ? null : query.get('id')
+  const of = page === undefined ? null : query.get('id') || null
   for (const name of ['page', 'id', 'member']) query.delete(name)
   return { page: page ?? 'overview', of, query }
 }

@@ -55,8 +55,9 @@ export function SignedOut(): VNode {
       <Glyph name="warn" tone="dead" />
       <span>
         You are signed out.{' '}
+        {/* The application redirects the page to its login, which then knows the way back. */}
         <a href={location.href} onClick={reload}>
-          Reload the page
+          Sign in
         </a>
       </span>
     </p>

@@ -1,5 +1,3 @@
-import { queryText } from '../format/route-url.ts'
-
 const isFleet = document.querySelector('#page[data-fleet]') !== null
 
 /** The member that this page shows. Choosing another one loads a new page, so no data or dialog carries over. */
@@ -9,9 +7,10 @@ export const member: string | null = isFleet
 
 export const isMemberList: boolean = isFleet && member === null
 
-/** The URL of a member's dashboard, or with null of the list. */
+/** The URL of the current route in a member's dashboard, so that a link without a member still arrives. Null: of the list. */
 export function memberUrl(name: string | null): string {
   const url = new URL(location.href)
-  url.search = queryText({ member: name })
+  if (name === null) url.search = ''
+  else url.searchParams.set('member', name)
   return url.href
 }
