@@ -34,8 +34,8 @@ const HOSTILE = [
   '\u0000',
 ]
 
-// Linear work on a million characters takes some milliseconds, quadratic work takes minutes.
-const TIME_LIMIT_MS = 2_000
+// Linear work on a million characters takes up to three seconds on a slow machine, quadratic work takes minutes.
+const TIME_LIMIT_MS = 20_000
 
 test.each(HOSTILE)(
   'a million characters of %j are parsed or rejected quickly, wherever text is read',

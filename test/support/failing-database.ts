@@ -74,6 +74,13 @@ export async function failingDatabase(): Promise<FailingDatabase> {
   const client = await manualSetup({ database: url.href, schema, logger, onConnect })
   const statements = watchStatements(schema)
 
+  async function idle(): Promise<void> {
+    do {
+      await Promise.allSettled(connecting.splice(0))
+      await statements.quiet(5)
+    } while (connecting.length > 0)
+  }
+
   return {
     admin,
     warnings,
@@ -84,6 +91,8 @@ export async function failingDatabase(): Promise<FailingDatabase> {
     sent: statements.count,
     logins: (purpose) => startups.filter((each) => each.includes(`millrace ${purpose}`)).length,
     async fail(next) {
+      // These keep the open connections, so those that a worker opens in the background must exist by then.
+      if (next === 'logins rejected' || next === 'wrong password') await idle()
       await statements.quiet(20)
       state = next
       if (next === 'disk full') await sql.query(FILL_DISK)
@@ -107,12 +116,7 @@ export async function failingDatabase(): Promise<FailingDatabase> {
         await statements.quiet(20)
       }
     },
-    async idle() {
-      do {
-        await Promise.allSettled(connecting.splice(0))
-        await statements.quiet(5)
-      } while (connecting.length > 0)
-    },
+    idle,
     async [Symbol.asyncDispose]() {
       statements[Symbol.dispose]()
       // A shutdown may wait for timers.
