@@ -29,6 +29,7 @@ const config: ViteUserConfig = defineConfig({
     // Node imports the built package, as it does for users.
     server: { deps: { external: [/\/dist\//] } },
     globalSetup: ['test/support/global-setup.ts'],
+    ...(process.env['MILLRACE_TEST_DEADLINE'] && { runner: 'test/support/time-limit.ts' }),
     pool: 'forks',
     // Files that run in one process load the package once. One with `vi.mock` for a module of the package
     // calls `vi.resetModules()` first: see test/database/drivers/new-database.test.ts.

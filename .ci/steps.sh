@@ -39,6 +39,7 @@ finish() {
     tail -n 50 "$logs/$name"
   done
   print_times
+  if [ -n "${incomplete:-}" ]; then printf 'incomplete, because of the time limit: %s\n' "$incomplete"; fi
   if [ ${#failed[@]} -gt 0 ]; then printf 'failed steps: %s\n' "${failed[*]}"; fi
   node scripts/count-tests.mjs build/test-results "${#failed[@]}"
   exit
