@@ -104,10 +104,8 @@ export function useBrowser(): BrowserFixture {
       const address = `${origin}/admin/jobs`
       const page = await open(address + urlOf(at), context)
       const go = async (route: string): Promise<void> => {
-        await page.evaluate((url) => {
-          history.pushState(null, '', url)
-          dispatchEvent(new PopStateEvent('popstate'))
-        }, urlOf(route))
+        await page.evaluate(`history.pushState(null, '', ${JSON.stringify(urlOf(route))})
+          dispatchEvent(new PopStateEvent('popstate'))`)
         await page.locator('.live time').waitFor()
         await expect.poll(() => page.locator('[aria-busy=true]').count()).toBe(0)
       }
