@@ -33,7 +33,7 @@ const LAYERS: LayerTable = {
   jobs: { from: ['core', 'database', 'journal'] },
   queues: { from: ['core', 'database', 'journal', 'jobs'] },
   schedules: { from: ['core', 'database', 'journal', 'jobs', 'queues'] },
-  streams: { from: ['core', 'database'] },
+  streams: { from: ['core', 'database', 'journal'] },
   locks: { from: ['core', 'database', 'journal'] },
   channels: { from: ['core', 'database'] },
   outbox: { from: ['core', 'database', 'journal', 'jobs', 'queues'] },

@@ -128,12 +128,16 @@ function planWrite(change: QueueChange, target: Target, { runner }: Dependencies
     case 'limit': {
       const stored = (hasGroup(target.queue) ? readGroupLimits : readQueueLimits)(change.limits)
       const limits = JSON.stringify(stored)
-      const write: Write = async ({ override: before }) => {
-        if (isDeepStrictEqual(decodeLimits(before), stored)) return 'unchanged'
-        const rows = await runner().run(overrideLimits, { ...target, limits, before })
-        return rows.length === 0 ? 'stale' : { override: limits }
+      const storesValues = Object.keys(stored).length > 0
+      // An empty reason removes the stored one. Without a reason, the same limits keep theirs.
+      const why = target.why === '' ? null : target.why
+      const write: Write = async ({ override: before, override_why }) => {
+        const hasNewReason = storesValues && target.why !== null && why !== override_why
+        if (isDeepStrictEqual(decodeLimits(before), stored) && !hasNewReason) return 'unchanged'
+        const rows = await runner().run(overrideLimits, { ...target, why, limits, before })
+        return rows.length === 0 ? 'stale' : { override: limits, override_why: why }
       }
-      return { type, storesValues: Object.keys(stored).length > 0, write }
+      return { type, storesValues, write }
     }
     case 'set': {
       const defaults = encodeDefaults(change.defaults)
@@ -154,6 +158,7 @@ function toState(row: QueueStateRow): QueueState {
     pausedWhy: row.paused_why,
     heldUntil: timeText(row.held_until),
     limits: limitsFrom(decodeLimits(row.override)),
+    limitsWhy: row.override === '{}' ? null : row.override_why,
     defaults: defaultsFrom(row.defaults ?? '{}'),
   }
 }

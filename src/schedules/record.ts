@@ -1,5 +1,5 @@
 import { dateOrNull } from '../jobs/inspect/records.ts'
-import type { ScheduleRow } from './statements.ts'
+import type { ScheduleRecordRow, ScheduleRow } from './statements.ts'
 import { calendarIntervalIn } from './time/calendar.ts'
 import { intervalIn } from './time/cron-names.ts'
 import { UTC } from './time/timing.ts'
@@ -40,11 +40,17 @@ export interface ScheduleRecord {
   /** The last job that it enqueued, or the job into which that one was merged. */
   readonly lastJobId: string | null
   readonly paused: boolean
+  /** When it was paused. Null if it is not paused. */
+  readonly pausedSince: Date | null
+  /** The `by` of the pause. Null if it is not paused, or the caller passed none. */
+  readonly pausedBy: string | null
+  /** The `why` of the pause. Null if it is not paused, or the caller passed none. */
+  readonly pausedWhy: string | null
   /** It has no more times before `endAt`, or has created `maxJobs` jobs. */
   readonly ended: boolean
 }
 
-export function recordOf(row: ScheduleRow): ScheduleRecord {
+export function recordOf(row: ScheduleRecordRow): ScheduleRecord {
   return {
     name: row.schedule,
     kind: row.kind,
@@ -61,6 +67,9 @@ export function recordOf(row: ScheduleRow): ScheduleRecord {
     lastFireAt: dateOrNull(row.last_fire_at),
     lastJobId: row.last_job_id,
     paused: row.paused_at !== null,
+    pausedSince: dateOrNull(row.paused_at),
+    pausedBy: row.paused_by,
+    pausedWhy: row.paused_why,
     ended: row.next_fire_at === null,
   }
 }

@@ -306,6 +306,16 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   'pause of a schedule': scheduleCase('pause'),
   'resume of a schedule': scheduleCase('resume'),
+  'outdated pause of a schedule': {
+    rows: schedules({}),
+    changed: [],
+    route: ['schedules/pause', { name: 'a', ...OUTDATED }, 409],
+  },
+  'outdated resume of a schedule': {
+    rows: schedules({ paused_at: PAST }),
+    changed: [],
+    route: ['schedules/resume', { name: 'a', ...OUTDATED }, 409],
+  },
   'removal of a schedule': scheduleCase('remove'),
   'run of a schedule': scheduleCase('run'),
   'replacement of a schedule': {

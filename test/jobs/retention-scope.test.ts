@@ -19,19 +19,27 @@ test('expired jobs outside the batch stay for the next one', async () => {
   expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 2, ready: 1, leases: 0, finished: 1 })
 })
 
-test('of the decisions older than 90 days, only the current pause of a queue stays', async () => {
+test('of the decisions older than 90 days, only the current pause of a queue or schedule stays', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
-  const { queues, decisions } = t.mill
+  const { queues, schedules, decisions } = t.mill
+  await t.mill.schedule('paused', { every: '1d', kind: defineJob('report') })
+  await schedules.pause('paused')
+  await schedules.resume('paused')
   await queues.pause('paused')
   await queues.resume('paused')
   t.clock.advance(1)
   await queues.pause('paused', { why: 'current' })
+  await schedules.pause('paused', { why: 'still' })
   await queues.set('paused', { priority: 'low' })
   await queues.pause('resumed')
   t.clock.advance(1)
   await queues.resume('resumed', { why: 'recent' })
   t.clock.advance(90 * 86_400_000)
   await executor.lane('maintenance').run(pruneDecisions, { most: 10 })
-  expect(await collect(decisions.list())).toMatchObject([{ why: 'recent' }, { why: 'current' }])
+  expect(await collect(decisions.list())).toMatchObject([
+    { why: 'recent' },
+    { why: 'still' },
+    { why: 'current' },
+  ])
 })

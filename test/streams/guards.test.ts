@@ -20,7 +20,7 @@ const ALL = 'select * from consumers'
 
 type Write = (t: StatementSetup) => Promise<unknown>
 const take: Write = (t) => t.run(takeConsumer, { ...KEY, holder: 'new', lease_ms: 1_000 })
-const remove: Write = (t) => t.run(deleteConsumer, KEY)
+const remove: Write = (t) => t.run(deleteConsumer, { ...KEY, by: null, why: null })
 const renew: Write = (t) => t.run(renewConsumer, { ...HELD, lease_ms: 1_000 })
 const release: Write = (t) => t.run(releaseConsumer, { ...HELD, is_announced: false })
 const move: Write = (t) => t.run(moveConsumer, { ...HELD, began_at: 2 })

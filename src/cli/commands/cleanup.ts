@@ -1,14 +1,15 @@
 import type { Command } from 'commander'
 import { Option } from 'commander'
-import type { CleanupFilter } from '../../index.ts'
+import type { Changed, CleanupFilter } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { printChanged, createProgressReporter } from './jobs/change-jobs.ts'
 import { runWithMill } from '../run-command.ts'
+import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
+import type { DecisionFlags } from '../input/decision-options.ts'
 import { durationOption, instantOption } from '../input/values.ts'
 
 export function addCleanupCommand(program: Command): void {
-  program
-    .command('cleanup')
+  addDecisionOptions(program.command('cleanup'))
     .description('delete the records of ended jobs, regardless of their keep option')
     .addOption(
       new Option(
@@ -26,7 +27,11 @@ export function addCleanupCommand(program: Command): void {
       const dryRun = flags.dryRun === true
       return runWithMill(command, async (mill, { output }) => {
         const onProgress = createProgressReporter(output)
-        const changed = await mill.jobs.cleanup(filter, { dryRun, onProgress })
+        const apply = (): Promise<Changed> => mill.jobs.cleanup(filter, { dryRun, onProgress })
+        const decision = { kind: flags.kind, ...decisionFromFlags(flags) }
+        const changed = await (dryRun
+          ? apply()
+          : mill.decisions.record({ what: 'clean-up-jobs', ...decision }, apply))
         printChanged(output, changed, dryRun ? null : 'deleted')
       })
     })
@@ -37,7 +42,7 @@ It reads the records of all ended jobs, even with --dry-run. With many millions 
 
 const FINAL_STATES = ['completed', 'dead', 'cancelled'] as const
 
-interface CleanupFlags {
+interface CleanupFlags extends DecisionFlags {
   readonly olderThan?: string
   readonly finishedBefore?: string
   readonly kind?: string

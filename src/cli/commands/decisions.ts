@@ -10,7 +10,7 @@ export function addDecisionsCommand(program: Command): void {
   program
     .command('decisions')
     .description('list who paused, resumed, limited, released or skipped something, newest first')
-    .argument('[name]', 'only changes to this queue, schedule, lock or outbox')
+    .argument('[name]', 'only changes to this queue, schedule, kind, stream, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
     .option('--jobs', 'also list changes to jobs, such as retries and removals')
     .action((name: string | undefined, flags: DecisionFlags, command: Command) => {
@@ -36,7 +36,7 @@ function decisionTable(decisions: readonly DecisionRecord[]): string {
       at,
       what,
       name,
-      count,
+      what === 'trim-stream' ? null : count,
       groupCell(group),
       by,
       why,

@@ -2,17 +2,19 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { BY_LABEL } from '../../core/contracts/stored-markers.ts'
 import { migrations, open } from '../../index.ts'
+import type { Changed } from '../../index.ts'
 import type { Labelled } from '../../index.ts'
 import { requireDatabase, requireExistingDatabase } from '../input/config.ts'
 import type { Config } from '../input/config.ts'
+import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
+import type { DecisionFlags } from '../input/decision-options.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addLabelCommand(migrate: Command): void {
-  migrate
-    .command('label')
+  addDecisionOptions(migrate.command('label'))
     .description('set which environment the data belongs to, for a copy of production')
     .argument('<environment>', "the name that clients use: open(…, { environment: 'staging' })")
     .addOption(
@@ -26,7 +28,7 @@ export function addLabelCommand(migrate: Command): void {
     )
 }
 
-interface LabelFlags {
+interface LabelFlags extends DecisionFlags {
   readonly cancelWork?: boolean
   readonly keepWork?: boolean
 }
@@ -53,13 +55,14 @@ async function label(
     environment,
     cancelWork = false,
     keepWork = false,
+    ...flags
   }: LabelFlags & { readonly environment: string },
 ): Promise<ExitCode> {
   const { isForeign, isOwn } = await readOwnership(config, environment)
   // Data without a label may be a copy too, made before production was labelled. With --cancel-work its
   // jobs are cancelled as well.
   const shouldCheckWork = cancelWork ? !isOwn : isForeign && !keepWork
-  const work = shouldCheckWork ? await countOrCancelWork(config, cancelWork) : NO_WORK
+  const work = shouldCheckWork ? await countOrCancelWork(config, cancelWork, flags) : NO_WORK
   const { jobs, schedules } = work
   if (!cancelWork && jobs + schedules > 0) {
     output.line({ environment, labelled: false, jobs, schedules }, () => notLabelledText(work))
@@ -83,24 +86,29 @@ async function readOwnership(
 }
 
 /** Counts the jobs and schedules that would run, or stops them. */
-async function countOrCancelWork(config: Config, shouldCancel: boolean): Promise<Work> {
+async function countOrCancelWork(
+  config: Config,
+  shouldCancel: boolean,
+  flags: DecisionFlags,
+): Promise<Work> {
   await using mill = await open(requireExistingDatabase(config), {
     ...namespaceOf(config),
     migrate: 'check',
     wake: 'poll',
   })
   const active = (await mill.schedules.list()).filter(({ paused }) => !paused)
+  const why = flags.why ?? 'copied from another environment'
+  const decision = decisionFromFlags({ ...flags, why })
   // Paused first, so that none enqueues another job after the jobs are cancelled.
-  if (shouldCancel) for (const { name } of active) await mill.schedules.pause(name)
-  const { matched } = await mill.jobs.cancel(
-    { state: ['pending', 'running'] },
-    {
-      by: BY_LABEL,
-      why: 'copied from another environment',
-      force: true,
-      dryRun: !shouldCancel,
-    },
-  )
+  if (shouldCancel) for (const { name } of active) await mill.schedules.pause(name, decision)
+  const cancel = (): Promise<Changed> =>
+    mill.jobs.cancel(
+      { state: ['pending', 'running'] },
+      { by: BY_LABEL, why, force: true, dryRun: !shouldCancel },
+    )
+  const { matched } = await (shouldCancel
+    ? mill.decisions.record({ what: 'force-cancel-jobs', ...decision }, cancel)
+    : cancel())
   return { jobs: matched, schedules: active.length }
 }
 

@@ -96,8 +96,12 @@ function scheduleTable(schedules: readonly ScheduleRecord[]): string {
     each.nextFireAt ?? (each.ended ? 'ended' : 'paused'),
     each.lastFireAt,
     each.lastJobId,
+    each.pausedBy,
+    each.pausedWhy,
   ])
-  return table(['schedule', 'kind', 'group', 'when', 'next', 'last', 'last job'], rows, ['group'])
+  const pause = ['paused by', 'why']
+  const head = ['schedule', 'kind', 'group', 'when', 'next', 'last', 'last job', ...pause]
+  return table(head, rows, ['group', ...pause])
 }
 
 function timingText({ cron, everyMs, timezone }: ScheduleRecord): string {
@@ -106,7 +110,9 @@ function timingText({ cron, everyMs, timezone }: ScheduleRecord): string {
 
 async function printSchedule(mill: Mill, output: Output, name: string): Promise<ExitCode> {
   const found = await mill.schedules.overview([name])
-  const [record] = found.map(({ next: _next, lastJob: _lastJob, ...fields }) => fields)
+  const [record] = found.map(
+    ({ next: _next, timesLeft: _timesLeft, lastJob: _lastJob, ...fields }) => fields,
+  )
   output.line(record ?? null, () =>
     record === undefined ? `there is no schedule ${name}` : nextText(record),
   )

@@ -8,6 +8,8 @@ import { ifPermitted } from '../../dashboard/published-kind.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DECLARED_HELP, resolveKind, warnAboutDropped } from '../input/declared.ts'
+import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
+import type { DecisionFlags } from '../input/decision-options.ts'
 import { printWarning } from '../input/option-warnings.ts'
 import { runWithJson } from '../run-command.ts'
 import {
@@ -21,7 +23,7 @@ import { enqueueOptions } from './enqueue.ts'
 import type { EnqueueFlags } from './enqueue.ts'
 
 export function addSetCommand(group: Command): void {
-  addGroupOptions(addRetryOptions(group.command('set')))
+  addGroupOptions(addRetryOptions(addDecisionOptions(group.command('set'))))
     .description('create or change a schedule, which enqueues a job regularly')
     .argument('<schedule>')
     .argument('<kind>', 'the kind of its jobs')
@@ -57,8 +59,11 @@ export function addSetCommand(group: Command): void {
         const resolved = await resolveKind(mill, call)
         const stored = storedOptionsOf(mill)
         const before = await ifPermitted(stored.ofSchedule(name))
-        const record = await mill
-          .schedule(name, { ...settings, kind: resolved.kind, input })
+        const { record } = await mill.decisions
+          .record({ what: 'set-schedule', name, ...decisionFromFlags(flags) }, async () => ({
+            record: await mill.schedule(name, { ...settings, kind: resolved.kind, input }),
+            applied: 1,
+          }))
           .catch((error: unknown) => withOverlapFlags(error, name))
         for (const warning of resolved.warnings) printWarning(warning)
         // The schedule is written, so the command must not fail any more.
@@ -96,7 +101,7 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface ScheduleFlags extends EnqueueFlags {
+interface ScheduleFlags extends EnqueueFlags, DecisionFlags {
   readonly dedupScope?: 'pending' | 'live'
   readonly cron?: string
   readonly timezone?: string

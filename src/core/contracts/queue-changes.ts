@@ -6,6 +6,8 @@ export interface QueueState {
   readonly heldUntil: string | null
   /** The override. */
   readonly limits: object
+  /** The reason for the override. */
+  readonly limitsWhy: string | null
   readonly defaults: object
 }
 

@@ -40,8 +40,10 @@ export function reasonText(reason: ExplainReason, viewer?: Viewer): string {
     case 'key-halted':
       return `job ${reason.by} is dead and stops its key: retry that job, or skip it${viewer ? '' : ' with mill.outboxes.skip()'}`
     case 'refused': {
-      const action = viewer ? 'click "Continue"' : `run \`${reason.command}\``
-      return `its run was refused (${reason.mistake}). ${continueAdvice(reason.isRepeatable)} ${action}. The error: ${redact(reason.error, 'error', viewer)}`
+      const text = `its run was refused (${reason.mistake}). ${continueAdvice(reason.isRepeatable)}`
+      // The job's page shows the error itself.
+      if (viewer) return `it waits for corrected code: ${text} click "Continue"`
+      return `${text} run \`${reason.command}\`. The error: ${reason.error}`
     }
     case 'expired':
       return `it expired at ${reason.expiresAt.toISOString()}; maintenance will end it`

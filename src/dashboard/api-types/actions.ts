@@ -1,4 +1,5 @@
 import type { ChangeResponse } from './jobs.ts'
+import type { PauseResponse } from './queues.ts'
 import type { PolledResponse, QueueLimitsResponse, Time } from './values.ts'
 
 /** `GET api/kinds`: the names in use, sorted. */
@@ -76,6 +77,18 @@ export interface EnqueueResponse {
   readonly warnings?: readonly string[]
 }
 
+/** `POST api/jobs/retry` */
+export interface RetryResponse extends ChangeResponse {
+  /** How many of the retried jobs will not run, because a newer input of their dedup key supersedes them. */
+  readonly superseded?: number
+}
+
+/** `POST api/jobs/cancel` */
+export interface CancelResponse extends ChangeResponse {
+  /** With `expected`: the id of the hook that the cancellation has enqueued. */
+  readonly hook?: string
+}
+
 /**
  * `POST api/queues/pause-all` and `resume-all` take `why`, `dryRun` and `cursor`. The counts are of queues. `resume-all`
  * also takes `seen`, the `pausedSince` of each queue by name, and responds with 409 if it would end other pauses.
@@ -97,6 +110,8 @@ export interface PauseScheduleResponse {
   readonly changed: boolean
   /** After a resume: the reason for the pause that it ended. */
   readonly pausedWhy?: string | null
+  readonly before: PauseResponse
+  readonly after: PauseResponse
 }
 
 /** `POST api/schedules/remove`. Its jobs stay. */
@@ -127,13 +142,13 @@ export interface AuditEntryResponse {
   /** The old and new values, where they are recorded. */
   readonly before?: object
   readonly after?: object
-  /** The queue, schedule, lock or outbox. For jobs: their kind, or `jobs` if that is not known. */
+  /** The queue, schedule, kind, stream, lock or outbox. For jobs: their kind, or `jobs` if that is not known. */
   readonly name: string
   /** Absent if it is not about a group. Null for a viewer who may not see payloads. */
   readonly group?: string | null
   /** The job, if it is about only one. */
   readonly jobId: string | null
-  /** Only for jobs: how many. Null: the change is in progress, or was interrupted. */
+  /** Only for jobs and `trim-stream`: how many. Null: the change is in progress, or was interrupted. */
   readonly count?: number | null
   readonly by: string | null
   readonly why: string | null

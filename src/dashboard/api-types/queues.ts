@@ -40,13 +40,19 @@ export interface QueueChangeResponse {
   readonly after: QueueStateResponse
 }
 
-export interface QueueStateResponse extends Pick<
-  QueueResponse,
-  'pausedSince' | 'pausedBy' | 'pausedWhy'
-> {
+/** The pause of a queue, group or schedule. All are null if it is not paused. */
+export interface PauseResponse {
+  readonly pausedSince: Time | null
+  readonly pausedBy: string | null
+  readonly pausedWhy: string | null
+}
+
+export interface QueueStateResponse extends PauseResponse {
   readonly heldUntil: Time | null
   /** The override. This and `defaults` are `{}` if none is set. */
   readonly limits: QueueLimitsResponse
+  /** The reason for the override. */
+  readonly limitsWhy: string | null
   readonly defaults: object
 }
 

@@ -141,7 +141,7 @@ export interface QueueRequest {
   readonly groupOf?: string
   /** Values from an earlier response. If one has changed, nothing is done, and the status is 409. */
   readonly seen?: Partial<
-    Pick<QueueStateResponse, 'pausedSince' | 'heldUntil' | 'limits' | 'defaults'>
+    Pick<QueueStateResponse, 'pausedSince' | 'heldUntil' | 'limits' | 'limitsWhy' | 'defaults'>
   >
 }
 
@@ -164,6 +164,8 @@ export interface NameRequest {
   readonly newId?: string
   /** Only for `remove`. */
   readonly dryRun?: boolean
+  /** Only for `pause` and `resume`, from an earlier response. If it has changed, nothing is done, and the status is 409. */
+  readonly seen?: Partial<Pick<QueueStateResponse, 'pausedSince'>>
   readonly why?: string
 }
 

@@ -1,5 +1,6 @@
 import type { JobResponse } from './jobs.ts'
-import type { PolledResponse, Time } from './values.ts'
+import type { PauseResponse } from './queues.ts'
+import type { CountResponse, PolledResponse, Time } from './values.ts'
 
 /** `GET api/schedules` */
 export interface SchedulesResponse extends PolledResponse {
@@ -8,7 +9,7 @@ export interface SchedulesResponse extends PolledResponse {
   readonly next?: string | null
 }
 
-export interface ScheduleResponse {
+export interface ScheduleResponse extends PauseResponse {
   readonly name: string
   readonly kind: string
   readonly queue: string
@@ -26,6 +27,8 @@ export interface ScheduleResponse {
   readonly maxJobs: number | null
   /** The jobs that count towards `maxJobs`. Those of `schedules/run` do not. */
   readonly jobCount: number
+  /** The future times that can get a job. Null if it has no end, or the list has over 100 schedules. */
+  readonly timesLeft: CountResponse | null
   /** The next five times; none while it is paused. */
   readonly next: readonly Time[]
   readonly lastFireAt: Time | null

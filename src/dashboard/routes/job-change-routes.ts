@@ -11,7 +11,7 @@ import type {
   Mill,
   StepOptions,
 } from '../../index.ts'
-import type { EnqueueResponse } from '../api-types/actions.ts'
+import type { CancelResponse, EnqueueResponse, RetryResponse } from '../api-types/actions.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
 import {
   checkMayDelete,
@@ -32,18 +32,7 @@ import { requireJob } from './job-kind.ts'
 const FIELDS = [...CHANGE_FIELDS, 'expected']
 
 export const jobChangeRoutes: Routes = {
-  'POST jobs/cancel': changeRoute([...FIELDS, 'force'], async (call, context) => {
-    const { mill } = context
-    const force = call.parameters.boolean('force')
-    return changeExpectedJobs(call, context, {
-      what: force ? 'force-cancel-jobs' : 'cancel-jobs',
-      apply: async (jobs, options) => ({
-        ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
-        ...(await findReordering(context, 'cancel', { ...options, jobs })),
-        ...(await countRunning(mill, jobs, options)),
-      }),
-    })
-  }),
+  'POST jobs/cancel': changeRoute([...FIELDS, 'force'], cancel),
   'POST jobs/retry': changeRoute([...FIELDS, 'from', 'force', 'due', 'discardSignals'], retry),
   'POST jobs/acknowledge': changeRoute(FIELDS, async (call, context) =>
     changeExpectedJobs(call, context, {
@@ -89,7 +78,24 @@ async function countRunning(
   return value === 0 ? {} : { running: value }
 }
 
-async function retry(call: Call, context: RouteContext): Promise<ChangeResponse> {
+async function cancel(call: Call, context: RouteContext): Promise<CancelResponse> {
+  const { mill } = context
+  const force = call.parameters.boolean('force')
+  const response = await changeExpectedJobs(call, context, {
+    what: force ? 'force-cancel-jobs' : 'cancel-jobs',
+    apply: async (jobs, options) => ({
+      ...toChangeResponse(await mill.jobs.cancel(jobs, { ...options, force })),
+      ...(await findReordering(context, 'cancel', { ...options, jobs })),
+      ...(await countRunning(mill, jobs, options)),
+    }),
+  })
+  if (response.job === undefined) return response
+  const [job] = (await mill.jobs.list({ id: response.job.id }, { bodies: false }).page()).items
+  const hook = job?.state === 'cancelled' ? job.hook : undefined
+  return hook === undefined ? response : { ...response, hook }
+}
+
+async function retry(call: Call, context: RouteContext): Promise<RetryResponse> {
   const { mill, redaction } = context
   const { parameters } = call
   const entry = parameters.integer('from', MAX_ENTRY)
@@ -104,11 +110,12 @@ async function retry(call: Call, context: RouteContext): Promise<ChangeResponse>
     async apply(jobs, options) {
       const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
       const result = await mill.jobs.retry(jobs, { ...options, ...flags, from })
-      const { repeated, afterFailure, blocked } = result
+      const { repeated, afterFailure, blocked, superseded } = result
       return {
         ...toChangeResponse(result),
         ...(await findReordering(context, 'retry', { ...options, jobs })),
         ...(blocked !== undefined && { blocked }),
+        ...(superseded !== undefined && { superseded }),
         ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
         ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),
       }

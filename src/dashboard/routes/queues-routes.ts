@@ -5,6 +5,7 @@ import type {
   BacklogResponse,
   DecisionsResponse,
   NextJobsResponse,
+  PauseResponse,
   QueueChangeResponse,
   QueueResponse,
   QueueStateResponse,
@@ -26,7 +27,7 @@ import { requireJob } from './job-kind.ts'
 const MAX_NEXT_JOBS = 200
 const MAX_DECISIONS = 10
 const TARGET_FIELDS = ['queue', 'group', 'groupOf', 'why', 'seen']
-const SEEN_FIELDS = ['pausedSince', 'heldUntil', 'limits', 'defaults'] as const
+const SEEN_FIELDS = ['pausedSince', 'heldUntil', 'limits', 'limitsWhy', 'defaults'] as const
 
 export const queuesRoutes: Routes = {
   'GET queues': fixedRoute({ key: 'queues' }, (_call, context) => readQueues(context)),
@@ -123,23 +124,35 @@ async function changeQueue(
   const facts = SEEN_FIELDS.filter((name) => name in seen).map((name) => STATE_TEXTS[name](before))
   // The viewer may not know the name of the group.
   const subject = options.group === undefined ? `the queue ${queue}` : 'the group'
-  throw new ConflictError(
+  throw changedMeanwhile(subject, facts, before)
+}
+
+export function changedMeanwhile(
+  subject: string,
+  facts: readonly string[],
+  current: object,
+): ConflictError {
+  return new ConflictError(
     `Nothing was done, because ${subject} has changed in the meantime. Now ${facts.join(', and ')}.`,
-    before,
+    current,
   )
+}
+
+export function pauseText({ pausedSince, pausedBy, pausedWhy }: PauseResponse): string {
+  if (pausedSince === null) return 'it is not paused'
+  const by = pausedBy === null ? '' : ` by ${pausedBy}`
+  return `it is paused${by} since ${pausedSince}${pausedWhy === null ? '' : `: “${pausedWhy}”`}`
 }
 
 const STATE_TEXTS: Readonly<
   Record<(typeof SEEN_FIELDS)[number], (state: QueueStateResponse) => string>
 > = {
-  pausedSince({ pausedSince, pausedBy, pausedWhy }) {
-    if (pausedSince === null) return 'it is not paused'
-    const by = pausedBy === null ? '' : ` by ${pausedBy}`
-    return `it is paused${by} since ${pausedSince}${pausedWhy === null ? '' : `: “${pausedWhy}”`}`
-  },
+  pausedSince: pauseText,
   heldUntil: ({ heldUntil }) =>
     heldUntil === null ? 'it is not on hold' : `it is on hold until ${heldUntil}`,
   limits: ({ limits }) => `its override is: ${queueLimitsText(limits)}`,
+  limitsWhy: ({ limitsWhy }) =>
+    limitsWhy === null ? 'it has no reason' : `its reason is “${limitsWhy}”`,
   defaults: ({ defaults }) => `its defaults are ${JSON.stringify(defaults)}`,
 }
 

@@ -1,5 +1,4 @@
 import { JOB_OPTIONS } from '../../core/contracts/stored-options.ts'
-import { trackChange } from '../../core/contracts/unchanged.ts'
 import type { Mill, ScheduleOverview, ScheduleSearchOptions } from '../../index.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/schedules.ts'
 import {
@@ -13,8 +12,8 @@ import type { RouteContext, Routes, Call } from '../route.ts'
 import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
 import type { Visibility } from './job-response.ts'
 import { InvalidNameError, UnknownScheduleError } from '../../index.ts'
-import { ifPermitted } from '../published-kind.ts'
 import { hasLiveWorker } from './known-names.ts'
+import { changedMeanwhile, pauseText } from './queues-routes.ts'
 import type {
   PauseScheduleResponse,
   RemoveScheduleResponse,
@@ -23,6 +22,7 @@ import type {
 
 /** The largest page. A longer list has only the next time of each schedule, and no last job. */
 const MAX_DETAILED = 100
+const PAUSE_FIELDS = ['name', 'why', 'seen']
 
 export const schedulesRoutes: Routes = {
   'GET schedules': cachedRoute(['name', 'text', 'limit', 'cursor'], async (call, context) => {
@@ -39,33 +39,30 @@ export const schedulesRoutes: Routes = {
       },
     )
   }),
-  'POST schedules/pause': changeRoute(['name', 'why'], (call, { mill }) =>
-    setPaused(call, mill.schedules.pause),
+  'POST schedules/pause': changeRoute(PAUSE_FIELDS, (call, context) =>
+    setPause(call, context, true),
   ),
-  'POST schedules/resume': changeRoute(['name', 'why'], resume),
+  'POST schedules/resume': changeRoute(PAUSE_FIELDS, (call, context) =>
+    setPause(call, context, false),
+  ),
   'POST schedules/remove': changeRoute(null, remove),
   'POST schedules/run': changeRoute(['name', 'newId', 'why'], run),
 }
 
-async function setPaused(
+async function setPause(
   call: Call,
-  set: Mill['schedules']['pause'],
+  { clientContext }: RouteContext,
+  isPaused: boolean,
 ): Promise<PauseScheduleResponse> {
-  const name = call.parameters.required('name')
-  const { applied } = await trackChange((hidden) =>
-    set(name, { ...decisionFromRequest(call), ...hidden }),
-  )
-  return { changed: applied > 0 }
-}
-
-async function resume(call: Call, { mill }: RouteContext): Promise<PauseScheduleResponse> {
-  const { changed } = await setPaused(call, mill.schedules.resume)
-  if (!changed) return { changed }
-  const name = call.parameters.required('name')
-  const pauses = await ifPermitted(
-    mill.decisions.list({ what: 'pause-schedule', name, limit: 1 }).page(),
-  )
-  return { changed, pausedWhy: pauses?.items[0]?.why ?? null }
+  const { parameters } = call
+  const name = parameters.required('name')
+  parameters.nested('seen')?.only('pausedSince')
+  const change = { ...decisionFromRequest(call), isPaused, seen: parameters.object('seen') }
+  const { outcome, before, after } = await clientContext.setSchedulePause(name, change)
+  if (outcome === 'conflict')
+    throw changedMeanwhile(`the schedule ${name}`, [pauseText(before)], before)
+  const changed = outcome === 'changed'
+  return { changed, ...(changed && !isPaused && { pausedWhy: before.pausedWhy }), before, after }
 }
 
 async function run(call: Call, { mill }: RouteContext): Promise<RunScheduleResponse> {
@@ -114,6 +111,7 @@ async function readSchedules(
       : page.items.map((each) => ({
           ...each,
           next: each.nextFireAt === null ? [] : [each.nextFireAt],
+          timesLeft: null,
           lastJob: null,
         }))
   return { ...page, items }
@@ -137,10 +135,14 @@ function toScheduleResponse(schedule: ScheduleOverview, visibility: Visibility):
     timezone,
     overlap,
     isPaused: paused,
+    pausedSince: timeOrNull(schedule.pausedSince),
+    pausedBy: schedule.pausedBy,
+    pausedWhy: schedule.pausedWhy,
     isEnded: schedule.ended,
     endAt: timeOrNull(schedule.endAt),
     maxJobs: schedule.maxJobs,
     jobCount: schedule.jobCount,
+    timesLeft: schedule.timesLeft,
     catchUp: typeof catchUp === 'string' ? catchUp : `all, at most ${catchUp.all}`,
     next: next.map((time) => time.toISOString()),
     lastFireAt: timeOrNull(schedule.lastFireAt),

@@ -4,11 +4,13 @@ import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { readDecision } from '../../journal/decisions.ts'
 import { changeJobs, isIds, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
+import { idsText } from './bulk-chunks.ts'
 import { declaresExpiry } from '../define/computed-options.ts'
 import type { JobFilter } from '../inspect/list/list-options.ts'
 import { readDeclaration } from '../kinds/declared-kind.ts'
 import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
 import type { BlockedJob, PlannedJob } from './planned-retries.ts'
+import { supersededAfterRetry } from './retry-statements.ts'
 
 /** Options for `mill.jobs.retry`. */
 export interface RetryOptions extends StepOptions {
@@ -62,6 +64,11 @@ export interface RetryResult extends ChangedStep {
   readonly blocked?: readonly BlockedJob[]
   /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
+  /**
+   * How many of the retried jobs will not run, because a newer input of their dedup key supersedes them. They count as
+   * `applied`, and a worker cancels them. Omitted if there are none.
+   */
+  readonly superseded?: number
 }
 
 const MAX_LISTED = 100
@@ -90,11 +97,19 @@ export function retry(
   const planOptions = { from, force, isFiltered: !isIds(which), skipsOlder: !isById && !force }
   const summary = createSummary(planOptions, context)
   const kinds = new Set<string>()
+  async function findSuperseded(jobs: readonly PlannedJob[]): Promise<ReadonlySet<string>> {
+    const keyed = jobs.filter((job) => isRetriable(job) && job.row.has_key)
+    if (isById || keyed.length === 0) return new Set()
+    const ids = idsText(keyed.map(({ row }) => row.job_id))
+    const rows = await context.runner().run(supersededAfterRetry, { ids })
+    return new Set(rows.map(({ job_id }) => job_id))
+  }
   const change: Change = {
     states: ['dead', 'cancelled'],
     async preview(ids, states) {
-      for (const job of await planJobs(context.runner(), { ids, states }, planOptions))
-        summary.add(job)
+      const jobs = await planJobs(context.runner(), { ids, states }, planOptions)
+      const superseded = await findSuperseded(jobs)
+      for (const job of jobs) summary.add(job, superseded)
     },
     async apply(ids, states, skip) {
       const jobs = await planJobs(context.runner(), { ids, states }, planOptions)
@@ -113,11 +128,12 @@ export function retry(
         kinds.add(row.kind)
         await warnIfKindExpires(row.kind, context)
       }
+      const superseded = await findSuperseded(jobs)
       const retried = await retryPlanned(context.runner(), jobs, params)
       const done = new Set(retried)
       for (const job of jobs) {
         if (!isRetriable(job)) skip(job.row.job_id)
-        if (!isRetriable(job) || done.has(job.row.job_id)) summary.add(job)
+        if (!isRetriable(job) || done.has(job.row.job_id)) summary.add(job, superseded)
       }
       return retried
     },
@@ -139,7 +155,7 @@ async function warnIfKindExpires(kind: string, { runner, warn }: BulkContext): P
 }
 
 interface Summary {
-  add(job: PlannedJob): void
+  add(job: PlannedJob, supersededIds: ReadonlySet<string>): void
   /** `isComplete`: the call has seen all jobs. If none of them has the step, this throws `InvalidOptionError`. */
   resultOf(changed: ChangedStep, isComplete: boolean): RetryResult
 }
@@ -152,9 +168,9 @@ function createSummary(
   const afterFailure = new Map<string, KindStep>()
   const otherNames = new Set<string>()
   const blocked: BlockedJob[] = []
-  let [planned, skipped] = [0, 0]
+  let [planned, skipped, superseded] = [0, 0, 0]
   return {
-    add({ row: { job_id: id, kind, has_newer_job }, steps, plan, blockedBy }) {
+    add({ row: { job_id: id, kind, has_newer_job }, steps, plan, blockedBy }, supersededIds) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
@@ -166,6 +182,7 @@ function createSummary(
         if (blocked.length < MAX_LISTED) blocked.push({ id, ...blockedBy })
         return
       }
+      if (supersededIds.has(id)) superseded += 1
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
       if (has_newer_job && skipsOlder) {
@@ -181,6 +198,7 @@ function createSummary(
         ...(afterFailure.size > 0 && { afterFailure: [...afterFailure.values()] }),
         ...(blocked.length > 0 && { blocked }),
         ...(skipped > 0 && { skipped }),
+        ...(superseded > 0 && { superseded }),
       }
     },
   }

@@ -1,5 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { decided } from '../../journal/decisions.ts'
 import type { DecisionParams } from '../../journal/decisions.ts'
 
 export const getDeclaration: Statement<{ kind: string }, { declaration: string }> = statement(
@@ -59,6 +60,11 @@ export const forgetKind: Statement<
 > = statement(
   'forget_kind',
   `
+with result as materialized (
+  select is_forgotten, live_worker
+  from millrace.forget_kind($kind::text, $now::text::timestamptz, $by::text, $why::text)
+),
+${decided('forget-kind', { name: '$kind::text', changed: 'result where is_forgotten' })}
 select is_forgotten, live_worker as worker
-from millrace.forget_kind($kind::text, $now::text::timestamptz, $by::text, $why::text)`,
+from result`,
 )

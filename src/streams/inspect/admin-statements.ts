@@ -1,6 +1,8 @@
 import { MAX_WAITING_EVENTS } from '../../core/counts.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { decided } from '../../journal/decisions.ts'
+import type { DecisionParams } from '../../journal/decisions.ts'
 
 export interface StreamRow {
   readonly stream: string
@@ -124,11 +126,15 @@ select
   (select max(event_offset) from to_delete)::float8 as looked_until`,
 )
 
+const REMOVED_CONSUMER = `json_build_object('before', json_build_object('consumer', consumer, 'offset', coalesce(saved_offset, 0)))`
+
 // A locked row is skipped: a batch is being committed, so the consumer is in use.
-export const deleteConsumer: Statement<{ stream: string; consumer: string }, { consumer: string }> =
-  statement(
-    'delete_consumer',
-    `
+export const deleteConsumer: Statement<
+  { stream: string; consumer: string } & DecisionParams,
+  { consumer: string }
+> = statement(
+  'delete_consumer',
+  `
 with free as materialized (
   select c.token
   from millrace.consumers c
@@ -136,10 +142,15 @@ with free as materialized (
     and c.consumer = $consumer::text
     and (c.holder is null or c.lease_ends_at <= $now::text::timestamptz)
   for update skip locked
+),
+deleted as (
+  delete from millrace.consumers c
+  where c.stream = $stream::text
+    and c.consumer = $consumer::text
+    and (select count(*) from free) = 1
+  returning c.stream, c.consumer, c.saved_offset
+),
+${decided('remove-consumer', { name: 'stream', change: REMOVED_CONSUMER, changed: 'deleted' })}
+select consumer
+from deleted`,
 )
-delete from millrace.consumers c
-where c.stream = $stream::text
-  and c.consumer = $consumer::text
-  and (select count(*) from free) = 1
-returning c.consumer`,
-  )

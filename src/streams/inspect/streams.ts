@@ -7,6 +7,8 @@ import { checkOptions } from '../../core/options.ts'
 import { confirmedTime } from '../../core/time/clock-jumps.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { decisionParams } from '../../journal/decisions.ts'
+import type { DecisionOptions } from '../../journal/decisions.ts'
 import { deleteConsumer, listConsumers, listStreams } from './admin-statements.ts'
 import type { StreamEvent } from '../event.ts'
 import { readStream } from './read.ts'
@@ -83,9 +85,9 @@ export interface Streams {
   save(stream: StreamDefinition, as: string, offset: number): Promise<boolean>
   /**
    * Deletes a retired consumer with its offset. Returns false if it does not exist, or if a process is
-   * running it. A consumer that starts under this name later is a new one.
+   * running it. A consumer that starts under this name later is a new one. The audit log keeps the offset.
    */
-  removeConsumer(stream: StreamDefinition, as: string): Promise<boolean>
+  removeConsumer(stream: StreamDefinition, as: string, options?: DecisionOptions): Promise<boolean>
   /**
    * Deletes the oldest events of a stream. The others keep their offsets, and the last event is
    * always kept.
@@ -149,9 +151,10 @@ export function createStreams(parts: StreamsOptions): Streams {
       const checked = checkOffset('offset', offset, 0)
       return parts.track(runSave((runner) => saveForward(runner, consumerKey, checked)))
     },
-    async removeConsumer(stream, as) {
+    async removeConsumer(stream, as, options) {
       const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
-      const rows = await parts.track(executor.lane('maintenance').run(deleteConsumer, consumerKey))
+      const params = { ...consumerKey, ...decisionParams('removeConsumer()', options) }
+      const rows = await parts.track(executor.lane('maintenance').run(deleteConsumer, params))
       return rows.length > 0
     },
     async trim(stream, options) {

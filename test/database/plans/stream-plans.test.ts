@@ -85,7 +85,8 @@ const SAMPLES: readonly Sample[] = [
     reads: ['consumers_pkey', 'events_pkey'],
   },
   {
-    query: (namespace) => bind(deleteConsumer, { stream, consumer: 'billing', now }, namespace),
+    query: (namespace) =>
+      bind(deleteConsumer, { stream, consumer: 'billing', by: null, why: null, now }, namespace),
     reads: ['consumers_pkey'],
   },
 ]

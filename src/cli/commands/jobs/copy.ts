@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { CopyOptions } from '../../../index.ts'
+import { isId } from '../../../core/id.ts'
 import { groupOption } from '../../input/values.ts'
 import { runWithJson } from '../../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
@@ -14,12 +15,14 @@ export function addCopyCommand(group: Command): void {
     .option('--position <place>', 'last (default), or original to replace a halting outbox message')
     .action(async (...[id, json, flags, command]: Arguments) => {
       await runWithJson(command, json, async (mill, input, { output }) => {
-        const copy = await mill.jobs.copy(id, {
-          input: input ?? undefined,
-          group: flags.group,
-          position: flags.position,
-          ...decisionFromFlags(flags),
-        })
+        const decision = decisionFromFlags(flags)
+        const { group, position } = flags
+        const options = { input: input ?? undefined, group, position, ...decision }
+        const original = isId(id) ? await mill.jobs.get(id) : null
+        const { copy } = await mill.decisions.record(
+          { what: 'enqueue-jobs', kind: original?.kind, ...decision },
+          async () => ({ copy: await mill.jobs.copy(id, options), applied: 1 }),
+        )
         // The client has printed the warnings.
         output.document(copy, () => copy.id)
       })

@@ -89,6 +89,9 @@ const CAUGHT =
 const IN_DOUBT =
   'Skipped, because a failed atMostOnce step would run again. Check whether it took effect. To repeat it, pass their ids, or add --force:'
 
+const SUPERSEDED =
+  'will not run: a newer input of their dedup key supersedes them. To run them anyway, pass their ids.'
+
 const MAX_IDS = 5
 const MORE =
   'and more: --dry-run --json lists up to 100. After the retry, "jobs list" with the same filter finds all.'
@@ -99,6 +102,7 @@ function previewLines({
   afterFailure,
   blocked = [],
   skipped,
+  superseded,
 }: RetryResult): readonly string[] {
   const idsOf = (heading: string): readonly string[] => {
     const ids = blocked.flatMap((job) => (headingOf(job) === heading ? blockedJobText(job) : []))
@@ -111,6 +115,7 @@ function previewLines({
       namesOf(afterFailure),
     ),
     ...[...new Set(blocked.map(headingOf))].flatMap((heading) => listOf(heading, idsOf(heading))),
+    ...(superseded === undefined ? [] : [`${superseded} of ${matched} ${SUPERSEDED}`]),
     ...(skipped === undefined
       ? []
       : [

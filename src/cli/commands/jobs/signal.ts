@@ -2,25 +2,29 @@ import type { Command } from 'commander'
 import { defineJob, typed } from '../../../index.ts'
 import type { JobRecord, Mill } from '../../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
+import { addDecisionOptions, decisionFromFlags } from '../../input/decision-options.ts'
+import type { DecisionFlags } from '../../input/decision-options.ts'
 import { printJobNotFound } from '../../output/job-not-found.ts'
 import { runWithJson } from '../../run-command.ts'
 
 export function addSignalCommand(group: Command): void {
-  group
-    .command('signal')
+  addDecisionOptions(group.command('signal'))
     .description('send a signal to a workflow; exits with 1 if the job has ended or does not exist')
     .argument('<id>')
     .argument('<name>', 'the name in run.waitFor() or run.receive()')
     .argument('[json]', 'its data; - reads it from standard input')
     .option('--signal-id <text>', 'an idempotency key: the job stores only one signal with this id')
-    .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
+    .action(async (...[id, name, json, flags, command]: Arguments) => {
       await runWithJson(command, json, async (mill, data, { output }) => {
         const job = await mill.jobs.get(id)
         if (job === null) return printJobNotFound(output, id)
         const [declared = ''] = name.split(':')
         const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
         const warning = output.isJson ? null : await warningOf(mill, job, name)
-        const sent = await mill.jobs.signal(kind, id, name, data ?? undefined, { id: signalId })
+        const sent = await mill.decisions.record(
+          { what: 'signal-jobs', kind: job.kind, jobId: job.id, ...decisionFromFlags(flags) },
+          () => mill.jobs.signal(kind, id, name, data ?? undefined, { id: flags.signalId }),
+        )
         const notSent =
           sent.stored === undefined
             ? `not sent: job ${id} has ended`
@@ -37,7 +41,7 @@ type Arguments = readonly [
   id: string,
   name: string,
   json: string | undefined,
-  flags: { readonly signalId?: string },
+  flags: DecisionFlags & { readonly signalId?: string },
   command: Command,
 ]
 

@@ -29,11 +29,11 @@ import type { OpenParams } from '../../../journal/job-decisions.ts'
  *
  * Changes to jobs appear here only if they are removals or acknowledgements, or were passed to
  * `record`; others are only in each job's journal. Entries are kept for 90 days, and the pause of a
- * queue is kept as long as it lasts.
+ * queue or schedule is kept as long as it lasts.
  */
 export interface Decisions {
   /**
-   * Lists changes to queues, schedules, locks and outboxes, newest first. A change that had no
+   * Lists changes to queues, schedules, kinds, streams, locks and outboxes, newest first. A change that had no
    * effect, such as a second pause, is not recorded. To list changes to jobs, pass their `what`, or
    * `what: 'all'`.
    *
@@ -46,7 +46,7 @@ export interface Decisions {
    */
   list(options?: DecisionListOptions): Listing<DecisionRecord>
   /**
-   * Records a change to jobs, as the dashboard does, and returns the result of `change`. The record
+   * Records a change that has no entry otherwise, as the dashboard and the commands do, and returns the result of `change`. The record
    * is written first, so that no change goes unrecorded. It is deleted again if `applied` is 0, or
    * the arguments of the change are invalid.
    *
@@ -58,16 +58,16 @@ export interface Decisions {
    * ```
    */
   record<T extends { readonly applied: number; readonly stored?: number }>(
-    decision: JobDecision,
+    decision: JobDecision | NamedDecision,
     change: () => Promise<T>,
   ): Promise<T>
 }
 
 /** Options for `mill.decisions.list`. */
 export interface DecisionListOptions {
-  /** One type, or `'all'` for the whole log. Default: changes to queues, schedules, locks and outboxes. */
+  /** One type, or `'all'` for the whole log. Default: all changes except those to jobs. */
   what?: DecisionWhat | 'all' | undefined
-  /** Only changes to the queue, schedule, lock or outbox with this name. Default: all. */
+  /** Only changes to the queue, schedule, kind, stream, lock or outbox with this name. Default: all. */
   name?: string | undefined
   /**
    * The page size. If you set it, it also limits the total number of items in an iteration.
@@ -78,7 +78,7 @@ export interface DecisionListOptions {
   cursor?: Cursor | string | undefined
 }
 
-/** An entry of the audit log: a manual change to jobs, or to a queue, schedule, lock or outbox. */
+/** An entry of the audit log: a manual change to jobs, or to a queue, schedule, kind, stream, lock or outbox. */
 export interface DecisionRecord {
   readonly at: Date
   readonly what: DecisionWhat
@@ -89,11 +89,11 @@ export interface DecisionRecord {
   readonly detail?: 'limits-set' | 'limits-removed' | 'hold-ended'
   /** The limits that kinds declare have changed, and not an override. */
   readonly isDeclared?: true
-  /** The previous limits or defaults, the holder of a released lock, or a removed schedule's times. */
+  /** The previous limits or defaults, the holder of a released lock, a removed consumer, or a removed schedule's times. */
   readonly before?: Readonly<Record<string, unknown>>
   /** The new limits or defaults, or the `after` that was passed to `record`. */
   readonly after?: Readonly<Record<string, unknown>>
-  /** The queue, schedule, lock or outbox. For jobs, their kind if it is known, and otherwise `jobs`. */
+  /** The queue, schedule, kind, stream, lock or outbox. For jobs, their kind if it is known, and otherwise `jobs`. */
   readonly name: string
   /** The group of the queue, if the decision was about one. */
   readonly group?: string
@@ -102,7 +102,7 @@ export interface DecisionRecord {
   /** Who made the change. Null if the caller passed no `by`. */
   readonly by: string | null
   readonly why: string | null
-  /** Only for jobs: how many were changed. Null if the change is in progress, or was interrupted. */
+  /** Only for jobs and `trim-stream`: how many jobs or events were changed. Null if the change is in progress, or was interrupted. */
   readonly count?: number | null
 }
 
@@ -122,7 +122,15 @@ export interface JobDecision extends DecisionOptions {
   since?: TimeInput | undefined
 }
 
+/** The description of a call of `streams.trim` or `mill.schedule` that you pass to `decisions.record`. */
+export interface NamedDecision extends Pick<JobDecision, 'after' | 'by' | 'why'> {
+  what: 'trim-stream' | 'set-schedule'
+  /** The stream or the schedule. */
+  name: string
+}
+
 const RECORDED_TYPES: readonly JobDecisionWhat[] = [
+  'clean-up-jobs',
   'cancel-jobs',
   'force-cancel-jobs',
   'retry-jobs',
@@ -138,7 +146,11 @@ const DEFAULT_TYPES: readonly DecisionWhat[] = [
   'pause-schedule',
   'resume-schedule',
   'run-schedule',
+  'set-schedule',
   'remove-schedule',
+  'forget-kind',
+  'trim-stream',
+  'remove-consumer',
   'release-lock',
   'skip-message',
 ]
@@ -167,7 +179,7 @@ export function createDecisions({ runner }: { readonly runner: () => Runner }): 
   }
 
   const record: Decisions['record'] = async (decision, change) => {
-    const { since, ...params } = readJobDecision(decision)
+    const { since, ...params } = readRecorded(decision)
     const [row] = await runner().run(openJobDecision, params)
     const close = async (count: number): Promise<void> => {
       if (row !== undefined) await closeDecision(runner(), { id: row.id, count, since })
@@ -193,31 +205,38 @@ const REJECTIONS: ReadonlySet<string> = new Set([
   'UNKNOWN_JOB',
 ])
 
-function readJobDecision(decision: JobDecision): OpenParams & { readonly since: number | null } {
-  const raw = checkOptions('record()', decision, [
-    'what',
-    'kind',
-    'jobId',
-    'after',
-    'since',
-    'by',
-    'why',
-  ])
-  const { what, kind, jobId, after, since } = decision
-  if (!RECORDED_TYPES.includes(what)) {
-    throw new InvalidOptionError('what', what, `pass one of ${RECORDED_TYPES.join(', ')}`)
-  }
-  if (jobId !== undefined) checkId(jobId)
+function readRecorded(
+  decision: JobDecision | NamedDecision,
+): OpenParams & { readonly since: number | null } {
+  const fields = isNamed(decision) ? ['name'] : ['kind', 'jobId', 'since']
+  const raw = checkOptions('record()', decision, ['what', ...fields, 'after', 'by', 'why'])
+  const { what, after } = decision
   if (after !== undefined && !isRecord(after))
     throw new InvalidOptionError('after', after, 'pass an object, such as { priority: 0 }')
+  const change = after === undefined ? null : JSON.stringify({ after })
+  const common = { ...readDecision(raw), what, change }
+  if (isNamed(decision)) {
+    const name = checkName(what === 'trim-stream' ? 'stream' : 'schedule', decision.name)
+    return { ...common, name, job_id: null, since: null }
+  }
+  const { kind, jobId, since } = decision
+  if (!RECORDED_TYPES.includes(decision.what)) {
+    const types = [...RECORDED_TYPES, ...NAMED_TYPES].join(', ')
+    throw new InvalidOptionError('what', what, `pass one of ${types}`)
+  }
+  if (jobId !== undefined) checkId(jobId)
   return {
-    ...readDecision(raw),
-    what,
+    ...common,
     name: kind === undefined ? ANY_KIND : checkName('kind', kind),
     job_id: jobId ?? null,
-    change: after === undefined ? null : JSON.stringify({ after }),
     since: since === undefined ? null : checkInstant('since', since),
   }
+}
+
+const NAMED_TYPES: readonly DecisionWhat[] = ['trim-stream', 'set-schedule']
+
+function isNamed(decision: JobDecision | NamedDecision): decision is NamedDecision {
+  return isRecord(decision) && NAMED_TYPES.includes(decision.what)
 }
 
 function typesOf(what: string | null): readonly string[] {
@@ -232,7 +251,7 @@ function toRecord(row: DecisionRow): DecisionRecord {
   const at = dateFrom(row.at)
   const change: StoredChange = JSON.parse(row.change ?? '{}')
   const values = valuesOf(change)
-  if (!DEFAULT_TYPES.includes(what))
+  if (!DEFAULT_TYPES.includes(what) || what === 'trim-stream')
     return { at, what, name, jobId, by, why, count: row.job_count, ...values }
   const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
   return { at, what, ...detailOf(row, change), name: queue, ...group, jobId, by, why, ...values }
