@@ -164,7 +164,7 @@ test('undoing a cancel restores the due times, and leaves jobs that were cancell
   await button(page, 'Select all matching jobs').click()
   await button(page, 'Cancel').click()
   await button(page, 'Cancel 2 jobs').click()
-  await button(page, 'Undo').click()
+  await button(page, 'Retry them').click()
   await button(page, 'Retry 2 jobs').click()
   await page.getByText('2 jobs were retried.').waitFor()
   await page.keyboard.press('Escape')

@@ -139,7 +139,10 @@ test('an outbox shows that its queue is paused, and Skip names its message and s
   expect(await textOf(dialog)).toContain(`${id} of hooks with the key acme`)
   await mill.jobs.retry(id)
   await page.getByText('No key is halted').waitFor()
+  await dialog.getByLabel('Reason').fill('gone')
+  const sent = page.waitForRequest('**/api/outboxes/skip')
   await dialog.getByRole('button', { name: 'Skip the message' }).click()
+  expect((await sent).postDataJSON()).toMatchObject({ why: 'gone' })
   await dialog.getByText(`The message ${id} does not halt a key`).waitFor()
 })
 

@@ -120,7 +120,7 @@ test('a selected job whose state has changed unseen is left alone, and the dialo
   await page.getByText('1 selected job is left alone: its state has changed').waitFor()
   await mill.jobs.retry(late)
   await button(page, 'Delete 2 jobs').click()
-  await page.getByText('1 job was deleted. 1 job had changed in the meantime').waitFor()
+  await page.getByText('1 job was deleted. 2 jobs had changed in the meantime').waitFor()
   expect(await storedIds(mill)).toEqual([early, late])
 })
 
@@ -250,15 +250,15 @@ test('a bulk action shows its progress, and a result only after the last respons
   await expect.poll(() => status.innerText()).toBe('2 jobs were deleted.')
 })
 
-test('a mixed selection cancels only the jobs that it showed as waiting, and Undo restores them', async () => {
+test('a mixed selection cancels only the jobs that it showed as waiting, and Retry them finds these', async () => {
   const { mill, page, dead, due } = await selectMixed()
   await mill.jobs.retry(dead)
   await button(page, 'Cancel').click()
   await button(page, /^Cancel \d/).click()
-  await button(page, 'Undo').waitFor()
+  await button(page, 'Retry them').waitFor()
   expect(await storedIds(mill, 'cancelled')).toEqual([due])
   expect(await collect(mill.decisions.list({ what: 'cancel-jobs' }))).toHaveLength(1)
-  await button(page, 'Undo').click()
+  await button(page, 'Retry them').click()
   await button(page, 'Retry 1 job').click()
   await page.getByText('1 job was retried.').waitFor()
 })

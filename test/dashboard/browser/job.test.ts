@@ -17,16 +17,17 @@ test('a due job of a paused queue names the pause; one click resumes it', async 
   await page.getByText('Running').first().waitFor()
 })
 
-test('a dead job is retried, and then cancelled from the notice', async () => {
+test('a dead job is retried by keyboard, and the focus stays among its actions', async () => {
   const { mill, page, go } = await show({ access: () => ({ level: 'operate', by: 'ada' }) })
   const { id } = await mill.enqueue(charge, order)
   await fail(mill, 1, 'card declined')
   await go(`/jobs/${id}`)
   await page.getByText('Error: card declined').first().waitFor()
-  await page.getByRole('button', { name: 'Retry' }).click()
+  await page.getByRole('button', { name: 'Retry' }).press('Enter')
   await page.getByText('charge-card runs again.').waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-  await page.getByRole('button', { name: 'Cancel job' }).click()
+  expect(await page.locator('.notice button').allInnerTexts()).toEqual(['Close'])
+  await page.locator('.actions:focus').getByRole('button', { name: 'Cancel' }).click()
   await page.getByText('charge-card was cancelled.').waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
   await page.getByText(/^ada cancelled it at/).waitFor()

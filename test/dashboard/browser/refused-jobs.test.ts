@@ -25,9 +25,33 @@ test('the list shows only refused jobs, and Continue on the page of one makes it
 
   await page.getByLabel('State').selectOption('refused')
   await expect.poll(() => rows.count()).toBe(1)
+  expect(await rows.locator('.state').innerText()).toMatch(/Refused$/)
   await rows.locator(`a[href$="${ids[0]}"]`).first().click()
   await page.getByRole('button', { name: 'Continue' }).click()
 
   await until(async () => (await mill.jobs.count({ waiting: 'refused' })).value === 0)
   expect((await mill.jobs.explain(ids[0] ?? '')).reasons).toMatchObject([{ code: 'no-worker' }])
+})
+
+test('a refused job says that it waits for corrected code, also after Cancel and Undo', async () => {
+  const pay = defineJob('pay', { retry: { failures: 1, crashes: 1 } })
+  const { page, mill, go } = await show()
+  const { id } = await mill.enqueue(pay)
+  await mill
+    .worker()
+    .handle(pay, (_, run) => run.pause({ for: Date.now() }))
+    .run({ until: 'idle' })
+  const [reason] = (await mill.jobs.explain(id)).reasons
+  const error = reason?.code === 'refused' ? reason.error : 'missing'
+  await go(`/jobs/${id}`)
+  await page.getByText('It waits for corrected code').waitFor()
+  const text = await page.getByRole('main').innerText()
+  expect(text).toContain('Run 1 was refused')
+  expect(text).not.toMatch(/Retrying|Run 1 failed/)
+  expect(text.split(error.slice(0, 60))).toHaveLength(2)
+
+  await page.getByRole('button', { name: 'Cancel', exact: true }).click()
+  await page.getByRole('button', { name: 'Undo' }).click()
+  await page.getByText('pay waits for corrected code again.').waitFor()
+  expect(await mill.jobs.count({ waiting: 'refused' })).toMatchObject({ value: 1 })
 })

@@ -77,11 +77,11 @@ test('a schedule shows its months in words, its end and its count', async () => 
   })
   await page.getByText('every 3 months').waitFor()
   expect(await page.getByText('It has enqueued').innerText()).toBe(
-    'It has enqueued 0 of at most 12 jobs at its regular times. It has no times after Thu 1 Jan 2099 09:00 Asia/Tokyo.',
+    '12 times left. It has enqueued 0 jobs at its regular times. It has no times after Thu 1 Jan 2099 09:00 Asia/Tokyo.',
   )
 })
 
-test('Pause keeps its reason through a failure and an undo, and says if nothing changed', async () => {
+test('Pause keeps its reason through a failure and an undo, and an outdated Resume is refused', async () => {
   const { mill, page } = await show({
     at,
     allowDelete: false,
@@ -101,8 +101,10 @@ test('Pause keeps its reason through a failure and an undo, and says if nothing 
     { why: 'too loud' },
   ])
   await mill.schedules.resume('nightly')
+  await mill.schedules.pause('nightly', { by: 'bob', why: 'do not resume' })
   await page.locator('.notice').getByRole('button', { name: 'Resume' }).click()
-  await page.getByText('Nothing changed: nightly is not paused.').waitFor()
+  await page.locator('.notice').getByText('Now it is paused by bob').waitFor()
+  await page.locator('td.next').getByText('do not resume').waitFor()
   expect(await button(page, 'Remove').count()).toBe(0)
 })
 

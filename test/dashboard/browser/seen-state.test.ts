@@ -39,8 +39,10 @@ test('a lock that has changed hands is released only after its new holder was sh
   const locks = await mill.locks.list()
   expect(locks).toMatchObject([{ token }])
   expect(text).toContain(`${locks[0]?.owner} with the token ${token}`)
+  await page.getByLabel('Reason').fill('stuck')
   await confirm(page, 'Release it from the new holder')
   await page.getByText('The lock import was released.').waitFor()
+  expect((await mill.decisions.list().page()).items[0]).toMatchObject({ why: 'stuck' })
   expect(await mill.locks.list()).toEqual([])
 })
 

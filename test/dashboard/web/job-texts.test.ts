@@ -55,7 +55,7 @@ const ENTRY: EntryResponse = {
   worker: 'app-3:4121',
   startedAt: at(-660),
   durationMs: 60_000,
-  dueAt: null,
+  dueAt: at(246),
   failures: 1,
   recoveredBy: null,
   reason: null,

@@ -62,9 +62,13 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
   const fields = requestFields(bulk, input, count)
   const isRequest = verb === 'Cancel' && !input.force && count?.running !== undefined
   const isOffered = counting.error === null && count?.matched !== 0
+  // Every state allows a deletion, so a selected job that was not counted has changed.
+  const intended = (verb === 'Delete' ? bulk.selected : undefined) ?? count?.matched ?? 0
   const describe = (progress: BulkProgress, isFinished: boolean): string => {
-    const missed = isFinished ? (count?.matched ?? 0) - progress.matched : 0
-    return resultText(verb, progress, { isRequest, missed })
+    const missed = isFinished ? intended - progress.matched : 0
+    const text = resultText(verb, progress, { isRequest, missed })
+    const leftOut = count === null || verb === 'Delete' ? null : leftOutText(bulk, count)
+    return leftOut === null ? text : `${text} ${leftOut}`
   }
 
   async function start(event: Event): Promise<void> {
@@ -110,7 +114,9 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
           {count === null || isStarted ? null : leftOutText(bulk, count)}
           {count === null && isOffered ? countingText(counting) : null}
         </p>
-        {verb === 'Delete' && phase === 'finished' ? <Remains rest={rest} bulk={bulk} /> : null}
+        {verb === 'Delete' && phase === 'finished' ? (
+          <Remains rest={rest} bulk={bulk} hasMissed={done.matched < intended} />
+        ) : null}
         {isStarted ? <RelatedJobs progress={done} /> : null}
         <ErrorMessage>{counting.error ?? run.error ?? rest.error}</ErrorMessage>
         <div class="actions">
@@ -144,8 +150,8 @@ function Round({ bulk, close, follow }: RoundProps): VNode {
             {phase === 'running' ? 'Stop' : 'Close'}
           </button>
           {verb === 'Cancel' && phase !== 'running' && done.applied > 0 ? (
-            <button type="button" onClick={() => follow(undoOf(bulk, done))}>
-              Undo
+            <button type="button" onClick={() => follow(retryOf(bulk, done))}>
+              Retry them
             </button>
           ) : null}
           {(rest.count?.matched ?? 0) > 0 ? (
@@ -177,7 +183,8 @@ function countingText({ partial }: CountState): string {
   return partial === 0 ? '' : `${formatNumber(partial)} counted so far.`
 }
 
-function undoOf(cancel: Bulk, { changedAfter = '', changedBefore = '' }: BulkProgress): Bulk {
+/** This is no undo: a retry forgets failures and expiries, and hooks may have run. */
+function retryOf(cancel: Bulk, { changedAfter = '', changedBefore = '' }: BulkProgress): Bulk {
   const times = { finishedAfter: changedAfter, finishedBefore: changedBefore }
   return {
     ...cancel,
@@ -188,8 +195,15 @@ function undoOf(cancel: Bulk, { changedAfter = '', changedBefore = '' }: BulkPro
   }
 }
 
+interface RemainsProps {
+  readonly rest: CountState
+  readonly bulk: Bulk
+  /** Jobs have changed, so they may still exist although the count no longer finds them. */
+  readonly hasMissed: boolean
+}
+
 /** What a new count finds after a deletion. */
-function Remains({ rest, bulk }: { rest: CountState; bulk: Bulk }): VNode | null {
+function Remains({ rest, bulk, hasMissed }: RemainsProps): VNode | null {
   const { count, error } = rest
   if (count === null) return error === null ? <p class="dim">Checking what remains…</p> : null
   const { matched, running } = count
@@ -197,9 +211,11 @@ function Remains({ rest, bulk }: { rest: CountState; bulk: Bulk }): VNode | null
   return (
     <div role="status">
       {matched === 0 ? (
-        <p>
-          {bulk.selected === undefined ? 'No matching job remains.' : 'No selected job remains.'}
-        </p>
+        hasMissed ? null : (
+          <p>
+            {bulk.selected === undefined ? 'No matching job remains.' : 'No selected job remains.'}
+          </p>
+        )
       ) : (
         <p class="retrying">
           {pluralize(matched, 'matching job')} {matched === 1 ? 'remains' : 'remain'}.{' '}

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact'
 import { pluralize } from '../format/numbers.ts'
 import type { BulkProgress } from '../store/run-batches.ts'
+import { supersededText } from './bulk-verbs.ts'
 import type { Bulk } from './bulk-verbs.ts'
 import { Checkbox, filledFields, TextField } from './fields.tsx'
 import { JsonEditor, validateOptionalJson } from './json-editor.tsx'
@@ -130,6 +131,9 @@ function RetryFields({ bulk, count, input, set }: BulkFieldsProps): VNode {
   const areDead = String(bulk.selection.filter?.state) === 'dead'
   return (
     <>
+      {count?.superseded === undefined ? null : (
+        <p class="retrying">{supersededText(count.superseded)}</p>
+      )}
       <RetryPreview count={count} isForced={input.force} setForced={(force) => set({ force })} />
       <details>
         <summary>Options</summary>

@@ -35,7 +35,7 @@ interface VerbInfo {
   readonly key?: string
 }
 
-const WAITING = ['due', 'scheduled', 'retrying', 'paused'] as const
+const WAITING = ['due', 'scheduled', 'retrying', 'refused', 'paused'] as const
 const LIVE = [...WAITING, 'suspended', 'running'] as const
 const NONE_LIVE = 'No selected job is waiting or running.'
 
@@ -85,7 +85,7 @@ export function reorderText(verb: BulkVerb, { reorders, matched }: BulkProgress)
   const [it, its] = isOne ? ['it', 'its'] : ['they', 'their']
   const late = `will arrive after newer messages of ${its} key that have gone ahead`
   if (verb === 'Retry') return `${subject} ${isOne ? 'It' : 'They'} ${late}.`
-  const retried = verb === 'Cancel' ? ` After Undo or Retry, ${it} will arrive out of order.` : ''
+  const retried = verb === 'Cancel' ? ` After a retry, ${it} will arrive out of order.` : ''
   return `${subject} Later messages of ${its} key go ahead without ${isOne ? 'it' : 'them'}.${retried}`
 }
 
@@ -104,7 +104,7 @@ interface ResultOptions {
 
 export function resultText(
   verb: BulkVerb,
-  { applied, matched }: BulkProgress,
+  { applied, matched, superseded }: BulkProgress,
   { isRequest, missed }: ResultOptions,
 ): string {
   const changed = `${pluralize(missed, 'job')} had changed in the meantime`
@@ -114,9 +114,15 @@ export function resultText(
     isRequest
       ? `Cancellation was requested for ${jobs}.`
       : `${jobs} ${applied === 1 ? 'was' : 'were'} ${VERBS[verb].done}.`,
+    ...(superseded === undefined ? [] : [supersededText(superseded)]),
     ...(matched > applied ? [`${formatNumber(matched - applied)} did not change.`] : []),
     ...(missed > 0 ? [`${changed}, and ${missed === 1 ? 'was' : 'were'} left alone.`] : []),
   ].join(' ')
+}
+
+export function supersededText(count: number): string {
+  const [is, its] = count === 1 ? ['is', 'its'] : ['are', 'their']
+  return `${formatNumber(count)} of them ${is} superseded by a newer input of ${its} dedup key, and will be cancelled without running.`
 }
 
 /** Explains why the dry run has counted fewer jobs than the viewer has selected. */

@@ -14,13 +14,18 @@ export const DECISION_TYPES: ReadonlyMap<string, readonly [verb: string, noun: s
   ['reschedule-jobs', ['rescheduled', 'jobs']],
   ['signal-jobs', ['sent a signal to', 'jobs']],
   ['remove-jobs', ['deleted', 'jobs']],
+  ['clean-up-jobs', ['cleaned up', 'jobs']],
   ['pause-queue', ['paused', 'queue']],
   ['resume-queue', ['resumed', 'queue']],
   ['set-queue', ['changed the settings of', 'queue']],
   ['pause-schedule', ['paused', 'schedule']],
   ['resume-schedule', ['resumed', 'schedule']],
   ['run-schedule', ['ran', 'schedule']],
+  ['set-schedule', ['set', 'schedule']],
   ['remove-schedule', ['removed', 'schedule']],
+  ['forget-kind', ['forgot', 'kind']],
+  ['trim-stream', ['trimmed', 'stream']],
+  ['remove-consumer', ['removed a consumer of', 'stream']],
   ['release-lock', ['released', 'lock']],
   ['skip-message', ['skipped a message of', 'outbox']],
 ])
@@ -80,6 +85,7 @@ export function DecisionText({
         named
       )}
       {jobId === null ? null : <> ({job('its job')})</>}
+      {typeof count === 'number' ? ` by ${pluralize(count, 'event')}` : null}
     </>
   )
 }

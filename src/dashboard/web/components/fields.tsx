@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useId } from 'preact/hooks'
+import { capitalized } from '../../../core/format/sentence.ts'
 
 interface TextFieldProps {
   readonly label: string
@@ -59,7 +60,7 @@ export function Checkbox({ isChecked, set, children }: CheckboxProps): VNode {
 export function ErrorMessage({ children }: { children: string | null }): VNode | null {
   return children === null ? null : (
     <p role="alert" class="dead">
-      {children}
+      {capitalized(children)}
     </p>
   )
 }

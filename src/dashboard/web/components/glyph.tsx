@@ -16,6 +16,10 @@ export function GlyphShapes(): VNode {
         <symbol id="g-retrying" viewBox="0 0 16 16">
           <path d="M13.2 6.2A5.6 5.6 0 1 0 13.6 9M13.6 2.6v3.8H9.8" />
         </symbol>
+        <symbol id="g-refused" viewBox="0 0 16 16">
+          <circle cx="8" cy="8" r="6" />
+          <path class="bold" d="M5 8h6" />
+        </symbol>
         <symbol id="g-paused" viewBox="0 0 16 16">
           <path class="bold" d="M5.5 3.5v9M10.5 3.5v9" />
         </symbol>

@@ -1,7 +1,7 @@
-import type { JobResponse, StateName, WaitingName } from '../../api-types/jobs.ts'
+import type { EntryResponse, JobResponse, StateName, WaitingName } from '../../api-types/jobs.ts'
 
 /** The displayed status of a job: why it waits if it is pending, otherwise its state. */
-export type JobStatus = WaitingName | Exclude<StateName, 'pending'>
+export type JobStatus = WaitingName | 'refused' | Exclude<StateName, 'pending'>
 
 /** The available icons. */
 export type GlyphName = JobStatus | 'decision' | 'merged' | 'warn' | 'find'
@@ -18,11 +18,17 @@ export const JOB_STATUSES: readonly JobStatus[] = [
   'cancelled',
 ]
 
-/** What the list of jobs can be filtered by. A refused job is displayed as retrying. */
-export const STATE_FILTERS: readonly (JobStatus | 'refused')[] = JOB_STATUSES.flatMap((status) =>
+/** What the list of jobs can be filtered by. The filter `retrying` includes refused jobs. */
+export const STATE_FILTERS: readonly JobStatus[] = JOB_STATUSES.flatMap((status) =>
   status === 'retrying' ? [status, 'refused' as const] : status,
 )
 
-export function statusOf(job: Pick<JobResponse, 'state' | 'waiting'>): JobStatus {
-  return job.state === 'pending' ? (job.waiting ?? 'due') : job.state
+export function statusOf(job: Pick<JobResponse, 'state' | 'waiting' | 'dueAt'>): JobStatus {
+  if (job.state !== 'pending') return job.state
+  return job.waiting === 'retrying' && job.dueAt === null ? 'refused' : (job.waiting ?? 'due')
+}
+
+/** A refused run is recorded as a retry without a due time. */
+export function isRefusal({ outcome, dueAt }: Pick<EntryResponse, 'outcome' | 'dueAt'>): boolean {
+  return outcome === 'retried' && dueAt === null
 }

@@ -17,6 +17,29 @@ export function listenForShortcuts(): void {
   })
 }
 
+/**
+ * An action often removes its own button, and the browser then forgets where the focus was. It goes to what surrounded
+ * the button. Another button would be dangerous: Cancel replaces Retry.
+ */
+export function keepFocusInPlace(): void {
+  let path: readonly HTMLElement[] = []
+  document.addEventListener('focusin', (event) => {
+    path = event.composedPath().filter((target) => target instanceof HTMLElement)
+  })
+  new MutationObserver(() => {
+    const [focused] = path
+    if (!(focused instanceof HTMLButtonElement) || focused.isConnected) return
+    const around = path.find((element) => element.isConnected)
+    path = []
+    if (around === undefined || document.activeElement !== document.body) return
+    if (!around.hasAttribute('tabindex')) {
+      around.tabIndex = -1
+      around.addEventListener('blur', () => around.removeAttribute('tabindex'), { once: true })
+    }
+    around.focus({ preventScroll: true })
+  }).observe(document.body, { childList: true, subtree: true })
+}
+
 function isTyping(target: EventTarget | null): boolean {
   if (!(target instanceof HTMLElement)) return false
   const isCheckbox = target instanceof HTMLInputElement && target.type === 'checkbox'

@@ -1,10 +1,12 @@
 import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
 import type { LockResponse, LocksResponse, ReleaseResponse } from '../../api-types/locks.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { showDialog } from '../components/dialog-host.tsx'
 import { FormDialog } from '../components/dialog.tsx'
+import { filledFields, ReasonField } from '../components/fields.tsx'
 import { EmptyPage, Table } from '../components/table.tsx'
 import { RelativeTime, Moment } from '../components/time.tsx'
 import { Name, CountCell } from '../components/labels.tsx'
@@ -86,8 +88,10 @@ export function LocksPage({ route }: PageProps): VNode {
 function Release({ lock, close }: { lock: LockResponse; close: () => void }): VNode {
   const { name } = lock
   const [{ owner, token }, watch] = useSeen<Pick<LockResponse, 'owner' | 'token'>>(lock)
+  const [why, setWhy] = useState('')
+  const body = { name, token, ...filledFields({ why }) }
   const send = (): Promise<unknown> =>
-    mutate<ReleaseResponse>('locks/release', { name, token }, ({ released }) => ({
+    mutate<ReleaseResponse>('locks/release', body, ({ released }) => ({
       text: `The lock ${name} ${released ? 'was released' : 'was no longer held'}.`,
     }))
   return (
@@ -101,6 +105,7 @@ function Release({ lock, close }: { lock: LockResponse; close: () => void }): VN
         <bdi class="b">{owner}</bdi> holds it with the token {token}.
       </p>
       <p>Its holder may still be running. Its writes must check the lock's token.</p>
+      <ReasonField value={why} set={setWhy} />
     </FormDialog>
   )
 }

@@ -11,8 +11,6 @@ import { ErrorFields } from '../components/error-text.tsx'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { ActionButton } from '../components/action-button.tsx'
-import { FormDialog } from '../components/dialog.tsx'
-import { showDialog } from '../components/dialog-host.tsx'
 import { KindTable } from '../components/kind-table.tsx'
 import { Empty, EmptyPage, Table } from '../components/table.tsx'
 import { Since } from '../components/time.tsx'
@@ -21,7 +19,8 @@ import { Link, NameLink } from '../components/link.tsx'
 import { pluralize } from '../format/numbers.ts'
 import { useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
-import { retry, skipMessage } from './job/job-actions.ts'
+import { retry } from './job/job-actions.ts'
+import { showSkipDialog } from './job/skip-dialog.tsx'
 
 /** The outboxes, with their halted and lagging keys and undelivered messages. */
 export function OutboxesPage({ route }: PageProps): VNode {
@@ -215,10 +214,7 @@ function Halted({
                 >
                   Retry
                 </ActionButton>{' '}
-                <button
-                  type="button"
-                  onClick={() => showDialog((close) => <Skip halt={halt} close={close} />)}
-                >
+                <button type="button" onClick={() => showSkipDialog(halt)}>
                   Skip
                 </button>
               </td>
@@ -232,29 +228,5 @@ function Halted({
         </p>
       )}
     </>
-  )
-}
-
-/** This cannot be undone, so it needs a confirmation. */
-function Skip({ halt, close }: { halt: HaltedKeyResponse; close: () => void }): VNode {
-  const { outbox, key, id, waiting } = halt
-  return (
-    <FormDialog
-      title="Skip the dead message"
-      action="Skip the message"
-      submit={() => skipMessage(outbox, id)}
-      close={close}
-    >
-      <p>
-        The message {id} of <Name>{outbox}</Name>
-        {key === null ? null : (
-          <>
-            {' '}
-            with the key <Name>{key}</Name>
-          </>
-        )}{' '}
-        will not be delivered. It blocks {pluralize(waiting, 'later message')}.
-      </p>
-    </FormDialog>
   )
 }

@@ -42,12 +42,12 @@ export async function mutate<T>(
 }
 
 /** An action on one job. If its state changed in the meantime, the notice says so, and offers no undo. */
-export async function mutateJob(
+export async function mutateJob<T extends ChangeResponse>(
   path: string,
   body: object,
-  describe: (response: ChangeResponse) => Notice,
+  describe: (response: T) => Notice,
 ): Promise<void> {
-  await mutate<ChangeResponse>(path, body, (response) => {
+  await mutate<T>(path, body, (response) => {
     if (response.applied > 0) return describe(response)
     return {
       text:

@@ -1,8 +1,9 @@
+import type { RetryResponse } from '../../api-types/actions.ts'
 import type { ChangeResponse } from '../../api-types/jobs.ts'
 
 /** The responses of all batches so far, combined. `next` is the cursor to continue from; null when finished. */
 export type BulkProgress = Omit<
-  ChangeResponse,
+  RetryResponse,
   'repeated' | 'afterFailure' | 'blocked' | 'signals'
 > & {
   readonly signals?: Names
@@ -31,7 +32,7 @@ export async function runBatches(
   return progress
 }
 
-function addBatch(progress: BulkProgress, batch: ChangeResponse): BulkProgress {
+function addBatch(progress: BulkProgress, batch: RetryResponse): BulkProgress {
   const { matched, applied, next, repeated, afterFailure, blocked, changedBefore } = batch
   return {
     // The other fields keep the value of the first batch.
@@ -42,6 +43,9 @@ function addBatch(progress: BulkProgress, batch: ChangeResponse): BulkProgress {
       descendants: (progress.descendants ?? 0) + batch.descendants,
     }),
     ...(batch.left !== undefined && { left: (progress.left ?? 0) + batch.left }),
+    ...(batch.superseded !== undefined && {
+      superseded: (progress.superseded ?? 0) + batch.superseded,
+    }),
     matched: progress.matched + matched,
     applied: progress.applied + applied,
     next,

@@ -10,14 +10,24 @@ import { Link } from '../../components/link.tsx'
 import { useMayDelete, useMayOperate } from '../../store/session.ts'
 import { useSeen } from '../../store/use-seen.ts'
 import { CopyDialog } from './copy-dialog.tsx'
-import { acknowledge, cancel, force, remediesOf, remove, retry, setTime } from './job-actions.ts'
+import {
+  acknowledge,
+  cancel,
+  cancelAtOnce,
+  force,
+  isRestorable,
+  remediesOf,
+  remove,
+  retry,
+  setTime,
+} from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
 import { RetryButton } from './retry-button.tsx'
 import { SignalButton } from './signal-dialog.tsx'
 import { FormDialog } from '../../components/dialog.tsx'
 import { MomentInput } from '../../components/moment-input.tsx'
 
-type ExplainedJob = Pick<JobPageResponse, 'job' | 'explain'>
+type ExplainedJob = Pick<JobPageResponse, 'job' | 'explain' | 'steps' | 'parent'>
 
 const LIVE_STATES = new Set(['pending', 'running'])
 const CAPACITY_REASONS = new Set(['no-worker', 'kind-at-cap', 'queue-at-cap', 'worker-full'])
@@ -29,7 +39,7 @@ export function Actions({
   steps,
   parent,
   hasHook,
-}: ExplainedJob & Pick<JobPageResponse, 'steps' | 'parent'> & { hasHook: boolean }): VNode {
+}: ExplainedJob & { hasHook: boolean }): VNode {
   const { now } = useTimeContext()
   const mayOperate = useMayOperate()
   const mayDelete = useMayDelete()
@@ -37,7 +47,9 @@ export function Actions({
   const hasRetryDialog =
     job.finishedAt !== null && (steps.items.length > 0 || hasHook || parent !== null)
   const buttons =
-    mayOperate && !hasRetryDialog ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
+    mayOperate && !hasRetryDialog
+      ? buttonsOf({ job, explain, steps, parent }, new Date(now).toISOString())
+      : []
   const limited = explain.reasons.find(({ limit }) => limit !== undefined)
   return (
     <div class="actions">
@@ -113,8 +125,9 @@ function AcknowledgeButton({ job }: { job: JobResponse }): VNode | null {
 
 const KEYS: Readonly<Record<string, string>> = { Retry: 'r', 'Run now': 'r', Cancel: 'c' }
 
-function buttonsOf({ job, explain }: ExplainedJob, now: string): readonly Remedy[] {
-  const stop = { label: 'Cancel', run: () => cancel(job) }
+function buttonsOf(page: ExplainedJob, now: string): readonly Remedy[] {
+  const { job, explain } = page
+  const stop = { label: 'Cancel', run: () => (isRestorable(page) ? cancelAtOnce : cancel)(job) }
   if (job.state === 'pending') return [...remediesOf(job, explain.reasons, now), stop]
   if (job.state === 'running') {
     return job.cancelRequestedAt === null ? [stop] : [{ label: 'Force', run: () => force(job) }]

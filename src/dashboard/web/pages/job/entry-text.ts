@@ -1,4 +1,5 @@
 import type { EntryResponse } from '../../../api-types/jobs.ts'
+import { isRefusal } from '../../format/states.ts'
 import type { GlyphName } from '../../format/states.ts'
 
 /** The display text of a history entry. */
@@ -15,6 +16,7 @@ export function entryText(entry: EntryResponse, isWorkflow = false): EntryText {
     case 'completed':
       return { glyph: 'completed', title: `${run} completed`, detail: null }
     case 'retried':
+      if (isRefusal(entry)) return { glyph: 'refused', title: `${run} was refused`, detail: null }
       return { glyph: 'retrying', title: `${run} failed`, detail: null }
     case 'paused':
       if (isWorkflow) return { glyph: 'suspended', title: `${run} was suspended`, detail: null }

@@ -7,6 +7,7 @@ import { ErrorMessage } from '../../components/fields.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { Moment, Sentence } from '../../components/time.tsx'
 import { durationText } from '../../format/duration.ts'
+import { isRefusal, statusOf } from '../../format/states.ts'
 import { entryText } from './entry-text.ts'
 import { RunStrip } from './strip.tsx'
 import { usePart } from './use-part.ts'
@@ -39,10 +40,12 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
   const hasGap = older !== null && older.from !== journal.next
   const next = older === null ? journal.next : older.next
   const opened = entries.find((entry) => entry.error !== null)
+  // The top of the page has the error of the current refusal.
+  const shownAbove = statusOf(job) === 'refused' ? newest.find(isRefusal) : undefined
   const toRow = (entry: EntryResponse, at: number): VNode => (
     <Entry
       key={errorKey(entry) ?? at}
-      entry={entry}
+      entry={entry === shownAbove ? { ...entry, error: null } : entry}
       isOpen={entry === opened}
       isWorkflow={isWorkflow}
     />

@@ -1,6 +1,14 @@
-import type { JobDetailsResponse, JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
+import type {
+  JobDetailsResponse,
+  JobPageResponse,
+  JobResponse,
+  ReasonResponse,
+} from '../../../api-types/jobs.ts'
+import type { CancelResponse } from '../../../api-types/actions.ts'
 import type { ExpectedJob } from '../../../api-types/requests.ts'
-import { mutate, mutateJob } from '../../store/mutate.ts'
+import { mutateJob } from '../../store/mutate.ts'
+import { statusOf } from '../../format/states.ts'
+import { showSkipDialog } from './skip-dialog.tsx'
 import { endHold, resume } from '../queue-list/queue-actions.ts'
 import { showBulkDialog } from '../../components/bulk-dialog.tsx'
 import type { Bulk } from '../../components/bulk-verbs.ts'
@@ -8,7 +16,6 @@ import { navigate } from '../../store/route.ts'
 import { routeUrl } from '../../format/route-url.ts'
 
 type Job = Pick<JobDetailsResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt' | 'messageOrder'>
-type JobWithState = Job & Pick<JobResponse, 'state' | 'waiting'>
 /** The state that the page showed. Without one, the job was dead. */
 type ShownJob = Job &
   Partial<Pick<JobResponse, 'state' | 'startedAt' | 'finishedAt'>> & { readonly waiting?: unknown }
@@ -25,33 +32,45 @@ export function selectionOf(job: ShownJob): Bulk['selection'] {
 /** A cancelled job gets its due time back: a reminder for next month must not be sent now. */
 export async function retry(job: ShownJob): Promise<void> {
   if (job.messageOrder === 'skipped') return showBulkDialog({ ...oneJob(job), verb: 'Retry' })
-  const text =
-    job.state === 'cancelled' ? `${job.kind} is due as before.` : `${job.kind} runs again.`
   const body = { ids: [job.id], expected: expectedOf(job), due: 'as-before' }
-  return mutateJob('jobs/retry', body, ({ job: after }) => ({
-    text,
-    undo:
-      after?.finishedAt === null
-        ? { label: 'Cancel job', run: () => cancel({ ...job, ...after, kind: job.kind }) }
-        : undefined,
-  }))
+  return mutateJob('jobs/retry', body, ({ job: after }) => ({ text: retriedText(job, after) }))
 }
 
-/** It asks first if an undo could not restore what is lost: the work of a run, the children of a workflow, or the order of messages. */
-export async function cancel(job: JobWithState): Promise<void> {
-  const isSuspended = job.waiting === 'suspended'
-  if (job.state !== 'running' && !isSuspended && job.messageOrder === undefined)
-    return cancelAtOnce(job)
-  const note = isSuspended ? ' Its unfinished child jobs are cancelled too.' : ''
+export function retriedText({ kind, state }: ShownJob, after: JobResponse | undefined): string {
+  if (after !== undefined && statusOf(after) === 'refused')
+    return `${kind} waits for corrected code again.`
+  return state === 'cancelled' ? `${kind} is due as before.` : `${kind} runs again.`
+}
+
+/**
+ * A retry undoes the cancellation of most waiting jobs. It does not restore failures, an expiry, the order of messages, or
+ * what the cancellation has done to a parent or to children.
+ */
+export function isRestorable({
+  job,
+  steps,
+  parent,
+}: Pick<JobPageResponse, 'job' | 'steps' | 'parent'>): boolean {
+  const isAlone = steps.items.length === 0 && parent === null && job.messageOrder === undefined
+  return job.state === 'pending' && job.failures === 0 && job.expiresAt === null && isAlone
+}
+
+/** Asks first, and offers no undo. */
+export async function cancel(job: ShownJob): Promise<void> {
+  const note = job.waiting === 'suspended' ? ' Its unfinished child jobs are cancelled too.' : ''
   // The operator confirms the worst case, so the job may start or stop meanwhile.
   return showBulkDialog({ ...oneJob(job, note), selection: { ids: [job.id] }, verb: 'Cancel' })
 }
 
-function cancelAtOnce(job: JobWithState): Promise<void> {
+/** For a job that `isRestorable`. Only the response shows whether it has a hook, or has failed since. */
+export function cancelAtOnce(job: ShownJob): Promise<void> {
   const body = { ids: [job.id], expected: expectedOf(job) }
-  return mutateJob('jobs/cancel', body, ({ job: after }) => ({
-    text: `${job.kind} was cancelled.`,
-    undo: after?.state === 'cancelled' ? { label: 'Undo', run: () => retry(after) } : undefined,
+  return mutateJob<CancelResponse>('jobs/cancel', body, ({ job: after, hook }) => ({
+    text: `${job.kind} was cancelled.${hook === undefined ? '' : ' Its hook was enqueued.'}`,
+    undo:
+      after?.state === 'cancelled' && after.failures === 0 && hook === undefined
+        ? { label: 'Undo', run: () => retry(after) }
+        : undefined,
   }))
 }
 
@@ -101,17 +120,17 @@ export function setTime(job: Job, { dueAt, ...change }: TimeChange): Promise<voi
   }))
 }
 
-export function runFirst(job: Job): Promise<void> {
+/** It has no undo, because a worker may take the job at once. */
+function runNow(job: Job, now: string): Promise<void> {
+  const body = { ids: [job.id], expected: { state: 'pending', dueAt: job.dueAt }, at: now }
+  return mutateJob('jobs/reschedule', body, () => ({ text: `${job.kind} was set to run now.` }))
+}
+
+function runFirst(job: Job): Promise<void> {
   const body = { ids: [job.id], expected: { state: 'pending' }, priority: 0 }
   const where = job.group === undefined ? job.queue : 'its group'
   return mutateJob('jobs/reschedule', body, () => ({
     text: `${job.kind} comes first in ${where}.`,
-  }))
-}
-
-export async function skipMessage(outbox: string, id: string): Promise<void> {
-  await mutate('outboxes/skip', { outbox, id }, () => ({
-    text: 'The message was skipped. The next one follows.',
   }))
 }
 
@@ -129,7 +148,9 @@ export function remediesOf(
   // During a pause, ending a hold would start nothing.
   const isPaused = ({ ofGroup }: ReasonResponse): boolean =>
     reasons.some((each) => each.code === 'queue-paused' && each.ofGroup === ofGroup)
+  const hasWorker = reasons.every(({ code }) => code !== 'no-worker')
   return reasons
+    .filter(({ code }) => code !== 'behind' || hasWorker)
     .filter((reason) => reason.limit !== 'hold' || !isPaused(reason))
     .flatMap((reason) => remedyOf(job, reason, now) ?? [])
 }
@@ -143,13 +164,14 @@ function remedyOf(job: Job, reason: ReasonResponse, now: string): Remedy | null 
   if (heldUntil) return { label: `End hold of ${scope}`, run: () => endHold(target, heldUntil) }
   // A new due time does not get a job past a limit.
   if (reason.limit !== undefined) return null
-  if (reason.code === 'not-due')
-    return { label: 'Run now', run: () => setTime(job, { at: now, dueAt: job.dueAt }) }
-  if (reason.code === 'refused')
-    return { label: 'Continue', run: () => setTime(job, { at: now, dueAt: job.dueAt }) }
+  if (reason.code === 'not-due') return { label: 'Run now', run: () => runNow(job, now) }
+  if (reason.code === 'refused') return { label: 'Continue', run: () => runNow(job, now) }
   if (reason.code === 'behind') return { label: 'Run first', run: () => runFirst(job) }
   if (reason.code === 'key-halted' && other !== null) {
-    return { label: 'Skip the dead message', run: () => skipMessage(job.kind, other) }
+    return {
+      label: 'Skip the dead message',
+      run: async () => showSkipDialog({ outbox: job.kind, id: other }),
+    }
   }
   return null
 }

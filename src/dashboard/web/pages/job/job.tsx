@@ -17,7 +17,7 @@ import { formatError } from '../../store/mutate.ts'
 import { queryState, useQuery } from '../../store/use-query.ts'
 import { session, useCommand } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { statusOf } from '../../format/states.ts'
+import { isRefusal, statusOf } from '../../format/states.ts'
 import { Actions } from './actions.tsx'
 import { Children } from './children.tsx'
 import { Acknowledgement, BlockedMessages } from './dead-notes.tsx'
@@ -30,7 +30,7 @@ import { runWarnings } from './run-warnings.ts'
 import { Output } from './output.tsx'
 import { Steps } from './steps.tsx'
 import { Timeline } from './timeline.tsx'
-import { Causes, ErrorFields } from '../../components/error-text.tsx'
+import { Causes, ErrorFields, ErrorText } from '../../components/error-text.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 
 /** A job that has ended can still be retried, acknowledged or deleted. */
@@ -82,7 +82,7 @@ function JobContent({
 }: JobPageResponse): VNode {
   const { now } = useTimeContext()
   // The error of an earlier run says nothing about a job that runs or has completed.
-  const isFailing = job.state === 'dead' || job.waiting === 'retrying'
+  const isFailing = job.state === 'dead' || statusOf(job) === 'retrying'
   const isWorkflow = steps.items.length > 0 || explain.runningSteps !== undefined
   const command = useCommand(`jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`)
   return (
@@ -101,6 +101,7 @@ function JobContent({
       <BlockedMessages job={job} explain={explain} />
       <Acknowledgement job={job} />
       {isFailing || job.state === 'completed' ? <LastError job={job} journal={journal} /> : null}
+      {statusOf(job) === 'refused' ? <Refusal journal={journal} /> : null}
       {runWarnings({ job, journal, kind }, now).map((text) => (
         <p class="run-warning">{text}</p>
       ))}
@@ -226,6 +227,17 @@ function LastError({ job, journal }: Pick<JobPageResponse, 'job' | 'journal'>): 
         {shortMessage(error.message)}
       </p>
       <Causes of={error} />
+    </div>
+  )
+}
+
+/** The error names the cure, and its stack the call to correct. */
+function Refusal({ journal }: Pick<JobPageResponse, 'journal'>): VNode | null {
+  const error = journal.items.find(isRefusal)?.error ?? null
+  if (error === null) return null
+  return (
+    <div class="last-error" role="group" aria-label="Last error">
+      <ErrorText error={error} isOpen={false} />
     </div>
   )
 }

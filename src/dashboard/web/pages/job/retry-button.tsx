@@ -4,7 +4,7 @@ import { BulkDialog } from '../../components/bulk-dialog.tsx'
 import { showDialog } from '../../components/dialog-host.tsx'
 import { notice } from '../../store/notice.ts'
 import { useMayOperate } from '../../store/session.ts'
-import { expectedOf, selectionOf } from './job-actions.ts'
+import { expectedOf, retriedText, selectionOf } from './job-actions.ts'
 
 interface RetryProps {
   readonly job: JobResponse
@@ -37,10 +37,10 @@ export function RetryButton({ job, from, hasParentEnded = false }: RetryProps): 
             : `The workflow discards the step “${from.name}” and all later ones.`
         }
         close={close}
-        changed={({ applied }) => {
+        changed={({ applied, job: after }) => {
           // Otherwise the dialog says what blocks the retry.
           if (applied === 0) return
-          notice.set({ text: `${job.kind} runs again.` })
+          notice.set({ text: retriedText(job, after) })
           close()
         }}
       />

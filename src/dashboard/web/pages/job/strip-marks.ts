@@ -1,4 +1,5 @@
 import type { EntryResponse, JobResponse } from '../../../api-types/jobs.ts'
+import { isRefusal } from '../../format/states.ts'
 
 export interface Run {
   /** Percent of the width. */
@@ -80,11 +81,12 @@ function marksOf(
   return marks
 }
 
-function spanOf({ outcome, startedAt, at, durationMs }: EntryResponse): readonly Span[] {
+function spanOf(entry: EntryResponse): readonly Span[] {
+  const { outcome, startedAt, at, durationMs } = entry
   if (startedAt === null) return []
   const start = Date.parse(startedAt)
   const stop = durationMs === null ? Date.parse(at) : start + durationMs
-  return [{ start, stop, kind: KINDS[outcome] ?? 'other' }]
+  return [{ start, stop, kind: isRefusal(entry) ? 'other' : (KINDS[outcome] ?? 'other') }]
 }
 
 interface Span {

@@ -4,7 +4,7 @@ import type {
   RunErrorResponse,
   StepResponse,
 } from '../../../api-types/jobs.ts'
-import { statusOf } from '../../format/states.ts'
+import { isRefusal, statusOf } from '../../format/states.ts'
 import { stepText } from './step-text.ts'
 import type { StepText } from './step-text.ts'
 import type { Span } from './timeline-axis.ts'
@@ -101,10 +101,11 @@ export function timelineRows(
     const bars = [{ ...span(createdAt, finishedAt), isWait: true, tone, label: 'Child job', error }]
     add(id, { name: `↳ ${kind}`, glyph: statusOf(each), text: `is ${state}`, child: id, bars })
   }
-  for (const { run, outcome, startedAt, at, error } of journal.items) {
+  for (const entry of journal.items) {
+    const { run, outcome, startedAt, at, error } = entry
     const isInterrupted = outcome === 'released' || outcome === 'stale-recovered'
     if (startedAt === null || (error === null && !isInterrupted)) continue
-    const status = isInterrupted ? INTERRUPTED : FAILED
+    const status = isInterrupted ? INTERRUPTED : isRefusal(entry) ? REFUSED : FAILED
     const bars = [{ ...span(startedAt, at), tone: status.tone, label: 'Run', error }]
     add(`run ${run}`, { ...status, name: `Run ${run}`, bars })
   }
@@ -112,6 +113,7 @@ export function timelineRows(
 }
 
 const INTERRUPTED = { glyph: 'warn', tone: 'faint', text: 'was interrupted' } as const
+const REFUSED = { glyph: 'refused', tone: 'retrying', text: 'was refused' } as const
 const FAILED = { glyph: 'dead', tone: 'dead', text: 'failed' } as const
 
 const TYPES = {

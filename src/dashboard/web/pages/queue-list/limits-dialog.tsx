@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { QueueLimitsResponse } from '../../../api-types/values.ts'
 import { FormDialog } from '../../components/dialog.tsx'
+import { filledFields } from '../../components/fields.tsx'
 import { limitsText, otherLimits, parseLimitFields, toLimitFields } from '../../format/limits.ts'
 import type { LimitFields } from '../../format/limits.ts'
 import { useSeen } from '../../store/use-seen.ts'
@@ -43,7 +44,9 @@ export function LimitsDialog({ target, inherited, close, ...props }: LimitsDialo
   })
   const send = (button: HTMLElement | null): Promise<void> => {
     const limits = button?.getAttribute('name') === 'remove' ? {} : readFields()
-    return watch(setLimits(target, { limits, seen: override, why }))
+    return watch(
+      setLimits(target, { limits, seen: { limits: override }, ...filledFields({ why }) }),
+    )
   }
   return (
     <FormDialog

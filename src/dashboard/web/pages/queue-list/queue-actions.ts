@@ -1,6 +1,5 @@
 import type { QueueChangeResponse } from '../../../api-types/queues.ts'
 import type { QueueRequest } from '../../../api-types/requests.ts'
-import type { QueueLimitsResponse } from '../../../api-types/values.ts'
 import { queueLimitsText } from '../../../limits-text.ts'
 import { filledFields } from '../../components/fields.tsx'
 import { mutate } from '../../store/mutate.ts'
@@ -42,24 +41,40 @@ export function endHold(target: QueueTarget, heldUntil: string): Promise<void> {
   }))
 }
 
-export function setLimits(
-  target: QueueTarget,
-  { limits, seen, why = '' }: { limits: object; seen: QueueLimitsResponse; why?: string },
-): Promise<void> {
-  const body = { ...target, limits, ...filledFields({ why }), seen: { limits: seen } }
-  return change('limit', body, ({ before, after }) => ({
-    text: `The limits of the ${targetText(target)} were changed. Override: ${queueLimitsText(after.limits)}.`,
-    undo: {
-      label: 'Undo',
-      run: () => setLimits(target, { limits: before.limits, seen: after.limits }),
-    },
-  }))
+interface LimitsChange {
+  readonly limits: object
+  readonly seen: NonNullable<QueueRequest['seen']>
+  /** An empty reason removes the stored one. */
+  readonly why?: string
 }
 
-export function setDefaults(queue: string, defaults: unknown, seen: object): Promise<void> {
-  return change('defaults', { queue, defaults, seen: { defaults: seen } }, ({ before, after }) => ({
+export function setLimits(target: QueueTarget, request: LimitsChange): Promise<void> {
+  return change('limit', { ...target, ...request }, ({ before, after }) => {
+    const isSame = JSON.stringify(before.limits) === JSON.stringify(after.limits)
+    const seen = { limits: after.limits, limitsWhy: after.limitsWhy }
+    return {
+      text: isSame
+        ? `The reason for the limits of the ${targetText(target)} was changed.`
+        : `The limits of the ${targetText(target)} were changed. Override: ${queueLimitsText(after.limits)}.`,
+      undo: {
+        label: 'Undo',
+        run: () => setLimits(target, { limits: before.limits, seen, why: before.limitsWhy ?? '' }),
+      },
+    }
+  })
+}
+
+export function setDefaults(
+  queue: string,
+  { defaults, seen, why = '' }: { defaults: unknown; seen: object; why?: string },
+): Promise<void> {
+  const body = { queue, defaults, ...filledFields({ why }), seen: { defaults: seen } }
+  return change('defaults', body, ({ before, after }) => ({
     text: `The defaults for new jobs of ${queue} were changed.`,
-    undo: { label: 'Undo', run: () => setDefaults(queue, before.defaults, after.defaults) },
+    undo: {
+      label: 'Undo',
+      run: () => setDefaults(queue, { defaults: before.defaults, seen: after.defaults }),
+    },
   }))
 }
 

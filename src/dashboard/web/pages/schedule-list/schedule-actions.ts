@@ -19,22 +19,20 @@ export function runNow({ name, kind }: ScheduleResponse): Promise<unknown> {
   })
 }
 
+// Each action names the pause that the operator saw, and each undo the pause that its action has left.
+
 export function pause(name: string, why: string): Promise<unknown> {
-  const body = { name, ...filledFields({ why }) }
-  return mutate<PauseScheduleResponse>('schedules/pause', body, ({ changed }) =>
-    changed
-      ? { text: `${name} was paused.`, undo: { label: 'Resume', run: () => resume(name) } }
-      : { text: `Nothing changed: ${name} is paused already.` },
-  )
+  const body = { name, ...filledFields({ why }), seen: { pausedSince: null } }
+  return mutate<PauseScheduleResponse>('schedules/pause', body, ({ after }) => ({
+    text: `${name} was paused.`,
+    undo: { label: 'Resume', run: () => resume(name, after.pausedSince) },
+  }))
 }
 
-export function resume(name: string): Promise<unknown> {
-  return mutate<PauseScheduleResponse>('schedules/resume', { name }, ({ changed, pausedWhy }) =>
-    changed
-      ? {
-          text: `${name} was resumed.`,
-          undo: { label: 'Pause it again', run: () => pause(name, pausedWhy ?? '') },
-        }
-      : { text: `Nothing changed: ${name} is not paused.` },
-  )
+export function resume(name: string, pausedSince: string | null): Promise<unknown> {
+  const body = { name, seen: { pausedSince } }
+  return mutate<PauseScheduleResponse>('schedules/resume', body, ({ before }) => ({
+    text: `${name} was resumed.`,
+    undo: { label: 'Pause it again', run: () => pause(name, before.pausedWhy ?? '') },
+  }))
 }

@@ -1,10 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { formatNumber } from '../../../../core/numbers.ts'
 import type { ScheduleResponse } from '../../../api-types/schedules.ts'
 import { ActionButton } from '../../components/action-button.tsx'
 import { Glyph } from '../../components/glyph.tsx'
-import { RelativeTime, ZonedMoment } from '../../components/time.tsx'
+import { Moment, RelativeTime, ZonedMoment } from '../../components/time.tsx'
 import { Name, State } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayDelete, useMayOperate } from '../../store/session.ts'
@@ -27,6 +26,7 @@ interface ScheduleRowProps {
 /** When expanded, it shows the next times and the actions. */
 export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNode {
   const { name, cron, everyMs, timezone, next, lastFireAt, lastJob, isPaused, isEnded } = schedule
+  const { pausedBy, pausedWhy } = schedule
   const description = cron === null ? null : cronText(cron)
   const [first] = next
   return (
@@ -47,6 +47,17 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
           {isPaused && !isEnded ? (
             <>
               <Glyph name="paused" /> paused
+              {pausedBy === null ? null : (
+                <>
+                  {' '}
+                  by <Name>{pausedBy}</Name>
+                </>
+              )}
+              {pausedWhy === null ? null : (
+                <div class="dim">
+                  <Name>{pausedWhy}</Name>
+                </div>
+              )}
             </>
           ) : first === undefined ? (
             'ended'
@@ -103,6 +114,7 @@ function Detail(schedule: ScheduleResponse): VNode {
           ? ' An occurrence is skipped while the previous job is unfinished.'
           : ''}
       </p>
+      <Pause {...schedule} />
       <End {...schedule} />
       {next.length === 0 ? null : (
         <p>
@@ -122,7 +134,7 @@ function Detail(schedule: ScheduleResponse): VNode {
             <ActionButton
               send={async () =>
                 isPaused
-                  ? resume(name)
+                  ? resume(name, schedule.pausedSince)
                   : showDialog((close) => <PauseDialog name={name} close={close} />)
               }
             >
@@ -150,14 +162,34 @@ function Detail(schedule: ScheduleResponse): VNode {
   )
 }
 
-function End({ endAt, maxJobs, jobCount, isEnded, timezone }: ScheduleResponse): VNode {
-  const jobs =
-    maxJobs === null
-      ? pluralize(jobCount, 'job')
-      : `${formatNumber(jobCount)} of at most ${pluralize(maxJobs, 'job')}`
+function Pause({ pausedSince, pausedBy, pausedWhy }: ScheduleResponse): VNode | null {
+  if (pausedSince === null) return null
   return (
     <p>
-      {isEnded ? 'It has ended. ' : ''}It has enqueued {jobs} at its regular times.
+      {pausedBy === null ? (
+        'It was paused'
+      ) : (
+        <>
+          <bdi>{pausedBy}</bdi> paused it
+        </>
+      )}{' '}
+      at <Moment at={pausedSince} />
+      {pausedWhy === null ? null : (
+        <>
+          : “<bdi>{pausedWhy}</bdi>”
+        </>
+      )}
+      .
+    </p>
+  )
+}
+
+function End({ endAt, jobCount, timesLeft, isEnded, timezone }: ScheduleResponse): VNode {
+  const left = timesLeft === null ? '' : `${pluralize(timesLeft, 'time')} left. `
+  return (
+    <p>
+      {isEnded ? 'It has ended. ' : left}It has enqueued {pluralize(jobCount, 'job')} at its regular
+      times.
       {endAt === null ? null : (
         <>
           {' '}
