@@ -1,6 +1,7 @@
 import { InvalidOptionError } from '../../errors.ts'
 import type { JobFilter, JobSummary, SearchPage, JobListOptions } from '../../index.ts'
-import type { JobsResponse } from '../api-types/jobs.ts'
+import { DEAD_PAGING, encodeCursor } from '../../core/contracts/list-cursors.ts'
+import type { JobListResponse } from '../api-types/job-list.ts'
 import type { Parameters } from '../parameters.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { timeOrNull } from './job-response.ts'
@@ -29,14 +30,15 @@ export const jobsRoutes: Routes = {
 const BODY_ONLY_MESSAGE =
   'this may contain personal data, and URLs end up in logs. Send it in the body of POST api/jobs/query.'
 
-async function listJobs(call: Call, context: RouteContext): Promise<JobsResponse> {
+async function listJobs(call: Call, context: RouteContext): Promise<JobListResponse> {
   const { parameters, seesPayloads } = call
   const paging = pagingOf(parameters)
   const search = searchFrom(parameters)
   const filter = await parseJobFilter(call, context)
-  const { items, next, looked } = await readPage(filter, paging, context)
+  const { items, next, looked, cursors } = await readPage(filter, paging, context)
+  const rows = await toJobRows(items, seesPayloads, context)
   return {
-    items: await toJobRows(items, seesPayloads, context),
+    items: rows.map((row) => ({ ...row, cursor: cursors?.get(row.id) ?? encodeCursor(row.id) })),
     next,
     looked: { ...looked, until: timeOrNull(looked.until) },
     ...(search !== undefined && { search: toSearchResponse(search) }),
@@ -56,15 +58,22 @@ function pagingOf(parameters: Parameters): Paging {
   }
 }
 
-function readPage(
+interface JobsPage extends SearchPage<JobSummary> {
+  /** By id. Absent if the list is ordered by id. */
+  readonly cursors?: ReadonlyMap<string, string>
+}
+
+async function readPage(
   filter: JobFilter,
   { order, from, ...paging }: Paging,
   { mill }: RouteContext,
-): Promise<SearchPage<JobSummary>> {
-  if (order !== 'oldest' && from === undefined && selectsOnlyDead(filter)) {
+): Promise<JobsPage> {
+  if (from === undefined && selectsOnlyDead(filter)) {
     const { kind, queue, group, error } = filter
     const deadFilter = { kind, queue, error, ...(group !== undefined && { group }) }
-    return mill.jobs.dead(deadFilter, paging).page()
+    const cursors = new Map<string, string>()
+    const options = { ...paging, [DEAD_PAGING]: { order, cursors } }
+    return { ...(await mill.jobs.dead(deadFilter, options).page()), cursors }
   }
   const options = { ...paging, order, from, bodies: false, trustIds: true } as const
   return mill.jobs.list({ ...(needsScan(filter) && SCAN), ...filter }, options).page()

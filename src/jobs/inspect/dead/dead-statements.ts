@@ -10,9 +10,9 @@ export type DeadParams = ErrorParams & {
   readonly kinds: string | null
   readonly queues: string | null
   readonly groups: string | null
-  /** Jobs that died before this time, in microseconds, or at this time with a lower id. */
+  /** The walk starts beyond this time of death, in microseconds, and this id. */
   readonly died_at: string
-  readonly before: string
+  readonly id: string
   /** How many dead jobs the statement reads, matching or not. */
   readonly bound: number
   /** The maximum number that it returns. */
@@ -34,22 +34,20 @@ export interface DeadRow extends Omit<JobRow, 'id'> {
 const microseconds = (column: string): string =>
   `(extract(epoch from ${column}) * 1000000)::bigint::text`
 
-// Walks the index finished_deaths back from a time and an id.
-export const listDead: Statement<DeadParams, DeadRow> = statement(
-  'list_dead',
-  `
+// Walks the index finished_deaths from a time and an id.
+const walkDeaths = (beyond: '<' | '>', order: 'desc' | 'asc'): string => `
 with since as materialized (
   select timestamptz 'epoch' + $died_at::text::bigint * interval '1 microsecond' as died_at
 ),
 walked as materialized (
-  select job_id, kind, queue, finished_at, row_number() over (order by finished_at desc, job_id desc)::int4 as nth
+  select job_id, kind, queue, finished_at, row_number() over (order by finished_at ${order}, job_id ${order})::int4 as nth
   from (
     select job_id, kind, queue, finished_at
     from millrace.finished
     where state = 'dead'
-      and finished_at <= (select died_at from since)
-      and (finished_at < (select died_at from since) or job_id < $before::text)
-    order by finished_at desc, job_id desc
+      and finished_at ${beyond}= (select died_at from since)
+      and (finished_at ${beyond} (select died_at from since) or job_id ${beyond} $id::text)
+    order by finished_at ${order}, job_id ${order}
     limit $bound::int
   ) w
 ),
@@ -71,5 +69,14 @@ left join (
   cross join lateral (select * from millrace.jobs j where j.id = found.job_id limit 1) j
   ${RECORD_JOINS}
 ) m on true
-order by m.nth`,
+order by m.nth`
+
+export const listDead: Statement<DeadParams, DeadRow> = statement(
+  'list_dead',
+  walkDeaths('<', 'desc'),
+)
+
+export const listDeadOldest: Statement<DeadParams, DeadRow> = statement(
+  'list_dead_oldest',
+  walkDeaths('>', 'asc'),
 )

@@ -1,4 +1,5 @@
 import { pauseBriefly } from '../../../core/async/closed.ts'
+import { encodeCursor } from '../../../core/contracts/list-cursors.ts'
 import { checkInteger } from '../../../core/options.ts'
 import { InvalidOptionError } from '../../../errors.ts'
 import type { Cursor, Listing, Looked, Page, SearchListing } from './list-options.ts'
@@ -116,7 +117,7 @@ function pageSizeOf(limit: number | undefined): number | undefined {
 }
 
 export function cursorOf(key: string): Cursor {
-  return asCursor(Buffer.from(key).toString('base64url'))
+  return asCursor(encodeCursor(key))
 }
 
 export function decodeCursor(cursor: string, isKey: (key: string) => boolean): string {

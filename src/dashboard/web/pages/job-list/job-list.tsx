@@ -70,7 +70,6 @@ export function JobList({ route }: PageProps): VNode {
     mayOperate && showsFilter && activeFilters(filters).length > 0
       ? () => setChoice({ entry, ids: NONE, isAll: true })
       : null
-  const count = rows.items.length - rows.gone.size + rows.added
   return (
     <Page title="Jobs" beside={<EnqueueButton kind={filters.kind} />} query={jobs.query}>
       <SearchBox
@@ -112,11 +111,13 @@ export function JobList({ route }: PageProps): VNode {
             isLoading={rows.items.length === 0}
             gone={rows.gone}
             selected={mayOperate ? selected : null}
+            isAll={isAll}
             select={select}
           />
         )}
+        {/* Inside, so that no row arrives unseen while the pointer moves to a button. */}
+        <ListEnd {...{ filters, hidden, jobs, rows, show }} />
       </div>
-      <ListEnd {...{ filters, hidden, jobs, count, show }} />
     </Page>
   )
 }
@@ -171,7 +172,7 @@ function SearchStatus({ jobs }: { readonly jobs: JobsState }): VNode | null {
             {isSearching ? 'Searching' : 'Stopped'}: {pluralize(count, 'job')} searched
             {until === null ? null : (
               <>
-                , back to <Moment at={until} />
+                , {data.position.order === 'newest' ? 'back' : 'up'} to <Moment at={until} />
               </>
             )}
           </span>

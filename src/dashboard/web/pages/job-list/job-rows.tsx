@@ -18,6 +18,8 @@ interface JobRowsProps {
   readonly gone: ReadonlySet<string>
   /** Null: nothing can be selected. */
   readonly selected: ReadonlySet<string> | null
+  /** All matching jobs are selected. A filter cannot leave out one of them, so the boxes are disabled. */
+  readonly isAll: boolean
   readonly select: (ids: ReadonlySet<string>) => void
 }
 
@@ -38,7 +40,8 @@ export function useClickGuard(): RefObject<HTMLDivElement | null> {
   return list
 }
 
-export function JobRows({ jobs, isLoading, isStale, gone, selected, select }: JobRowsProps): VNode {
+export function JobRows(props: JobRowsProps): VNode {
+  const { jobs, isLoading, isStale, gone, selected, isAll, select } = props
   const toggle = (id: string): void => {
     const ids = new Set(selected)
     if (!ids.delete(id)) ids.add(id)
@@ -77,8 +80,8 @@ export function JobRows({ jobs, isLoading, isStale, gone, selected, select }: Jo
               <input
                 type="checkbox"
                 aria-label={`Select ${job.kind} ${job.id}`}
-                checked={selected.has(job.id)}
-                disabled={isStale || gone.has(job.id)}
+                checked={isAll ? !gone.has(job.id) : selected.has(job.id)}
+                disabled={isAll || isStale || gone.has(job.id)}
                 onChange={() => toggle(job.id)}
               />
             </td>

@@ -4,31 +4,38 @@ import { pluralize } from '../../format/numbers.ts'
 import { navigate } from '../../store/route.ts'
 import type { HiddenParams } from '../../store/route.ts'
 import type { JobFilters } from './job-filters.ts'
+import { turnsFrom } from './paging.ts'
 import { isPartial } from './use-jobs.ts'
 import type { JobsState } from './use-jobs.ts'
+import type { Rows } from './use-rows.ts'
 
 interface ListEndProps {
   readonly filters: JobFilters
   readonly hidden: HiddenParams
   readonly jobs: JobsState
-  /** How many jobs of this page match. */
-  readonly count: number
+  readonly rows: Rows
   readonly show: (filters: JobFilters) => void
 }
 
 /** Shows the pagination controls, and how many jobs match if all are on this page. */
-export function ListEnd({ filters, hidden, jobs, count, show }: ListEndProps): VNode {
+export function ListEnd({ filters, hidden, jobs, rows, show }: ListEndProps): VNode {
   const { data } = jobs.query
-  const { trail = [] } = hidden
-  const older = data === null || isPartial(data) ? null : data.next
+  const turns = data === null ? null : turnsFrom(data.position, rows)
+  const newer = turns?.newer ?? null
+  // A search that goes on to older jobs fills this page first.
+  const isFilling = data?.position.order === 'newest' && isPartial(data)
+  const older = isFilling ? null : (turns?.older ?? null)
+  const count = rows.items.length - rows.gone.size + rows.added
   const isComplete = data?.next === null && filters.cursor === '' && !jobs.isStale
 
-  function turnTo(cursor: string, newer: readonly string[]): void {
+  function turnTo(cursor: string): void {
+    // Until a page arrives, the rows are those of the previous one. A disabled button would lose the focus.
+    if (jobs.isStale) return
     // The URL keeps a dropped filter, so that the next page names it too.
     const query = new URLSearchParams(location.search)
     query.delete('cursor')
     if (cursor !== '') query.set('cursor', cursor)
-    navigate(`?${query.toString()}`, { ...hidden, trail: newer })
+    navigate(`?${query.toString()}`, hidden)
     scrollTo(0, 0)
   }
 
@@ -48,20 +55,18 @@ export function ListEnd({ filters, hidden, jobs, count, show }: ListEndProps): V
         <button
           type="button"
           data-key="["
-          onClick={() => turnTo(trail.at(-1) ?? '', trail.slice(0, -1))}
+          aria-disabled={jobs.isStale}
+          onClick={() => turnTo(newer ?? '')}
         >
-          {trail.length === 0 ? 'Newest' : 'Newer'}
+          {newer === null && !jobs.isStale ? 'Newest' : 'Newer'}
         </button>
       )}
       {older === null ? null : (
         <button
           type="button"
           data-key="]"
-          // Until the page arrives, `older` is that of the previous one. A disabled button would lose the focus.
           aria-disabled={jobs.isStale}
-          onClick={() => {
-            if (!jobs.isStale) turnTo(older, [...trail, filters.cursor])
-          }}
+          onClick={() => turnTo(older)}
         >
           Older
         </button>

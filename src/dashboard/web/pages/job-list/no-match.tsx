@@ -36,7 +36,9 @@ export function NoMatch({ filters, set, data }: NoMatchProps): VNode {
   const type = data.search?.type
   const isComplete = data.next === null
   const isFirstPage = filters.cursor === ''
-  const title = isFirstPage ? 'No job matches.' : 'No older job matches.'
+  const { order, cursor } = data.position
+  const side = order === 'newest' ? 'older' : 'newer'
+  const title = cursor === '' ? 'No job matches.' : `No ${side} job matches.`
   const searched = data.looked?.count ?? 0
   return (
     <div class="empty">

@@ -4,11 +4,11 @@ import { clock } from '../../clock.ts'
 import { usePolling } from '../../store/use-query.ts'
 import { toApiFilter } from './job-filters.ts'
 import type { JobFilters } from './job-filters.ts'
+import type { ShownPage } from './paging.ts'
 import { queryJobs } from './use-jobs.ts'
 import type { JobsState } from './use-jobs.ts'
 
-export interface Rows {
-  readonly items: readonly JobRowResponse[]
+export interface Rows extends ShownPage {
   /** The ids of the rows that no longer match the filter. */
   readonly gone: ReadonlySet<string>
   /** How many jobs of the fresh page have no row. */
@@ -29,10 +29,11 @@ interface RowsOptions {
 export function useRows(jobs: JobsState, { filters, entry, isHeld }: RowsOptions): Rows {
   const { data } = jobs.query
   const fresh = data?.items ?? []
-  const shown = useRef({ entry, items: fresh })
-  const held = shown.current.items
-  const movesNone = held.every(({ id }, at) => fresh[at]?.id === id)
-  const rows = isHeld && shown.current.entry === entry && !movesNone ? held : fresh
+  const freshPage = { entry, items: fresh, hasMore: data !== null && data.next !== null }
+  const shown = useRef(freshPage)
+  const held = shown.current
+  const movesNone = held.items.every(({ id }, at) => fresh[at]?.id === id)
+  const { items: rows, hasMore } = isHeld && held.entry === entry && !movesNone ? held : freshPage
 
   // A row that the fresh page lacks may only have been pushed to the next one, so the server is asked for it.
   // The same goes for all rows of a long search, whose next refresh is far away.
@@ -43,10 +44,12 @@ export function useRows(jobs: JobsState, { filters, entry, isHeld }: RowsOptions
   const latest = (id: string): JobRowResponse | null | undefined =>
     current.get(id) ?? checked.get(id)
 
-  const items = rows.map((job) => latest(job.id) ?? job)
-  if (!jobs.isStale) shown.current = { entry, items }
+  // A row keeps its cursor, because a read by id may have another order than the list.
+  const items = rows.map((job) => ({ ...(latest(job.id) ?? job), cursor: job.cursor }))
+  if (!jobs.isStale) shown.current = { entry, items, hasMore }
   return {
     items,
+    hasMore,
     gone: new Set(unsure.filter((id) => latest(id) === null)),
     added: fresh.filter(({ id }) => !rows.some((row) => row.id === id)).length,
   }
