@@ -1,10 +1,12 @@
+import { contextOf } from '../core/contracts/client-context.ts'
 import { DatabaseError } from '../errors.ts'
 import type { Finding, Fleet, Mill, Stats } from '../index.ts'
 import { createMemberReader } from '../metrics/member-reader.ts'
 import type { MemberResult } from '../metrics/member-reader.ts'
 import type { Viewer } from './access.ts'
-import type { MemberResponse } from './api-types/overview.ts'
+import type { MemberResponse, QueueNoteResponse } from './api-types/overview.ts'
 import { HttpError, toHttpError } from './http-error.ts'
+import { toQueueNotes } from './queue-notes.ts'
 import { maySeePayloads } from './route.ts'
 import type { RouteContext } from './route.ts'
 import { toFindingResponses } from './routes/finding-response.ts'
@@ -29,13 +31,12 @@ export function createMemberList(
   changed: Set<string>,
 ): (visible: VisibleMembers) => Promise<MemberList> {
   async function summarize(mill: Mill): Promise<Summary> {
-    const { at, total, workers } = await mill.jobs.stats()
-    return {
-      at,
-      total,
-      workers,
-      findings: await mill.health.attention({ targets: settings.targets }),
-    }
+    const stats = await mill.jobs.stats()
+    const { at, total, workers } = stats
+    const findings = await mill.health.attention({ targets: settings.targets })
+    const queues = await mill.queues.list()
+    const waits = await contextOf(mill, 'dashboard(fleet)').readWaits(at)
+    return { at, total, workers, findings, notes: toQueueNotes({ stats, queues, waits, findings }) }
   }
   const readMembers = createMemberReader(fleet, summarize, changed)
   const compareNames = new Intl.Collator('en', { numeric: true }).compare
@@ -53,6 +54,7 @@ export function createMemberList(
         (one, other) =>
           WORST_FIRST.indexOf(one.status) - WORST_FIRST.indexOf(other.status) ||
           other.findings - one.findings ||
+          other.notes.length - one.notes.length ||
           compareNames(one.name, other.name),
       )
     return { members, cachedAt: Math.min(...times) }
@@ -61,24 +63,26 @@ export function createMemberList(
 
 interface Summary extends Pick<Stats, 'at' | 'total' | 'workers'> {
   readonly findings: readonly Finding[]
+  readonly notes: readonly QueueNoteResponse[]
 }
 
 function describe(
   result: MemberResult<Summary> | undefined,
   seesPayloads: boolean,
 ): Omit<MemberResponse, 'name'> {
-  const unread = { findings: 0, counts: null }
+  const unread = { findings: 0, notes: [], counts: null }
   if (result?.status === 'failed')
     return { ...unread, status: 'down', reason: unavailable(result.error).message }
   if (result?.status === 'timeout') return { ...unread, status: 'down', reason: TIMEOUT }
   if (result?.status !== 'read') return { ...unread, status: 'pending', reason: null }
-  const { total, workers } = result.value
+  const { total, workers, notes } = result.value
   const findings = toFindingResponses(result.value.findings, seesPayloads)
   const [worst] = findings
   return {
     status: worst?.level ?? 'ok',
     reason: worst === undefined ? null : reasonOf(worst),
     findings: findings.length,
+    notes,
     counts: { due: total.due, running: total.running, dead: total.dead, workers: workers.alive },
   }
 }

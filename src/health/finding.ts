@@ -24,6 +24,8 @@ export interface Finding {
    * that seems to hang.
    */
   readonly job?: string
+  /** The name of the consumer, if the subject is a stream. */
+  readonly consumer?: string
   /** The id of a worker that has the problem. */
   readonly worker?: string
   /**

@@ -1,15 +1,37 @@
+import { contextOf } from '../core/contracts/client-context.ts'
+import type { Wait } from '../core/contracts/client-context.ts'
+import { sumCounts } from '../core/counts.ts'
+import type { Count } from '../core/counts.ts'
 import { sum } from '../core/numbers.ts'
-import type { Mill, QueueRecord, QueueStats, Stats } from '../index.ts'
+import type { Mill, QueueBacklog, QueueRecord, QueueStats, Stats } from '../index.ts'
 
 /** How long the due jobs of a queue at its limit take to start, if no job is added. */
 export interface DrainTime {
   readonly ms: number
-  /** False: there are more jobs than were counted, so this is a lower bound. */
+  /** False: not all jobs were counted, so this is a lower bound. */
   readonly exact: boolean
 }
 
 const MAX_QUEUES = 12
 const MINUTE_MS = 60_000
+
+/**
+ * The backlog as every page and command shows it. `queues.backlog` assumes that the workers keep up, so the rate of
+ * the last minute counts if it is slower.
+ */
+export async function readBacklog(
+  mill: Mill,
+  queue: string,
+  stats: Stats,
+): Promise<QueueBacklog | null> {
+  const backlog = await mill.queues.backlog(queue)
+  if (backlog === null) return null
+  const kinds = stats.queues.filter((each) => each.queue === queue)
+  const ms = estimateFromRate(backlog.due, kinds, stats.at)
+  if (ms === null) return backlog
+  const end = Math.max(stats.at.getTime() + ms, backlog.drainsAt?.getTime() ?? 0)
+  return { ...backlog, drainsAt: new Date(end) }
+}
 
 /** The estimates for the queues at their limits that have the most due jobs. */
 export async function readDrainTimes(
@@ -24,35 +46,38 @@ export async function readDrainTimes(
     .toSorted((one, other) => countDue(other.kinds) - countDue(one.kinds))
     .slice(0, MAX_QUEUES)
   const times = new Map<string, DrainTime>()
+  let waits: readonly Wait[] | undefined
   for (const { queue, kinds } of limited) {
-    // `queues.backlog` reads every pending job of the queue, without a limit.
-    const isSmall = kinds.every(({ due, scheduled }) => due.exact && scheduled.exact)
-    const fromLimits = isSmall ? await readFromLimits(mill, queue, stats.at) : null
-    // The limits assume that the workers keep up, so the slower estimate counts.
-    const [time] = [fromLimits, estimateFromRate(kinds, stats.at)]
-      .filter((each) => each !== null)
-      .toSorted((one, other) => other.ms - one.ms)
-    if (time !== undefined) times.set(queue, time)
+    // `queues.backlog` reads every pending job of the queue, so a large one gets only a lower bound.
+    if (kinds.every(({ due, scheduled }) => due.exact && scheduled.exact)) {
+      const end = (await readBacklog(mill, queue, stats))?.drainsAt
+      if (end) times.set(queue, { ms: end.getTime() - stats.at.getTime(), exact: true })
+      continue
+    }
+    waits ??= await contextOf(mill, 'readDrainTimes(mill)').readWaits(stats.at)
+    const paused = waits.filter(({ reason }) => reason === 'group-paused')
+    const due = sumCounts(kinds.map((kind) => dueOutside(kind, paused)))
+    const ms = estimateFromRate(due.value, kinds, stats.at)
+    if (ms !== null && ms > 0) times.set(queue, { ms, exact: false })
   }
   return times
 }
 
-async function readFromLimits(mill: Mill, queue: string, now: Date): Promise<DrainTime | null> {
-  const drainsAt = (await mill.queues.backlog(queue))?.drainsAt ?? null
-  return drainsAt === null ? null : { ms: drainsAt.getTime() - now.getTime(), exact: true }
+/** The due jobs of a kind in a queue, without those that `waits` counts. */
+export function dueOutside({ queue, kind, due }: QueueStats, waits: readonly Wait[]): Count {
+  const own = waits.filter((each) => each.queue === queue && each.kind === kind)
+  // If those were not all counted, they may be all that is due.
+  if (own.some(({ exact }) => !exact)) return { value: 0, exact: false }
+  return { ...due, value: Math.max(0, due.value - sum(own.map(({ jobs }) => jobs))) }
 }
 
-/** The last minute shows the rate only if jobs were waiting for all of it. */
-function estimateFromRate(kinds: readonly QueueStats[], now: Date): DrainTime | null {
+/** In milliseconds. The last minute shows the rate only if jobs were waiting for all of it. */
+function estimateFromRate(jobs: number, kinds: readonly QueueStats[], now: Date): number | null {
   const completed = sum(kinds.map(({ perMinute }) => perMinute.completed))
   const hasWaited = kinds.some(
     ({ oldestDueAt }) => now.getTime() - (oldestDueAt ?? now).getTime() >= MINUTE_MS,
   )
-  if (completed === 0 || !hasWaited) return null
-  return {
-    ms: (countDue(kinds) / completed) * MINUTE_MS,
-    exact: kinds.every(({ due }) => due.exact),
-  }
+  return completed === 0 || !hasWaited ? null : Math.round((jobs / completed) * MINUTE_MS)
 }
 
 function countDue(kinds: readonly QueueStats[]): number {

@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest'
 import type { OverviewResponse } from '../../src/dashboard/api-types/overview.ts'
-import {
-  hasUnreportedWait,
-  queuesOf,
-  statusOf,
-} from '../../src/dashboard/web/pages/overview/queue-status.ts'
+import { queuesOf, statusOf } from '../../src/dashboard/web/pages/overview/queue-status.ts'
 import { defineJob, GiveUp } from '../../src/index.ts'
 import type { Duration, Mill } from '../../src/index.ts'
 import { manualSetup, NOON } from '../support/mill.ts'
@@ -107,7 +103,7 @@ test('a long wait behind a limit is named without a finding, with the time to dr
     exact: true,
   })
   expect(queuesOf(overview).map(statusOf)).toMatchObject([{ label: 'At its limit' }])
-  expect(queuesOf(overview).map(hasUnreportedWait)).toEqual([true])
+  expect(overview.notes).toMatchObject([{ state: 'limit', queue: 'mail' }])
 })
 
 test('the time to drain follows the throughput if the workers are slower than the limit', async () => {
@@ -126,7 +122,7 @@ test('a queue that completes jobs and has a finding has the status of that findi
   expect(queuesOf(overview).map(statusOf)).toMatchObject([
     { label: 'Waits too long', tone: 'retrying' },
   ])
-  expect(queuesOf(overview).map(hasUnreportedWait)).toEqual([false])
+  expect(overview.notes).toEqual([])
 })
 
 test('the overview says when the last worker stopped, and when the newest dead job died', async () => {

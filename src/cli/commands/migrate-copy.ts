@@ -38,7 +38,9 @@ async function copy(from: string, { config, output }: Invocation): Promise<void>
   })
   const result = await copying.finally(() => bar.stop())
   const lines = [
-    result.alreadyCopied ? 'the server already has this copy' : `copied ${result.rows} rows`,
+    result.alreadyCopied
+      ? 'the server already has this copy'
+      : `copied ${result.rows} ${result.rows === 1 ? 'row' : 'rows'}`,
     `${from} keeps its data, but clients now refuse to open it. Connect them to the server.`,
     ...otherTablesLines(result.otherTables),
   ]

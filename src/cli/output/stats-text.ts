@@ -1,3 +1,4 @@
+import { formatCount } from '../../core/format/quantities.ts'
 import { drainText, perMinuteText, runTimeText } from '../../core/format/trend-text.ts'
 import type { Count, QueueRecord, QueueStats, Rates, Stats } from '../../index.ts'
 import type { DrainTime } from '../../metrics/drain-times.ts'
@@ -38,7 +39,7 @@ export function statsText({ stats, rates, queues, drainTimes }: StatsReport): st
     ...(isMarked ? [`${MARK} marks a large change within the last hour`] : []),
     ...queues.flatMap((queue) => restrictionText(queue, drainTimes.get(queue.queue))),
     ...nextText(total, at),
-    `${alive} ${alive === 1 ? 'worker' : 'workers'}, ${busy} of ${slots} slots busy`,
+    `${formatCount(alive, 'worker')}, ${busy} of ${formatCount(slots, 'slot')} busy`,
   ].join('\n')
 }
 

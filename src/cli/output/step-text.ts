@@ -1,3 +1,4 @@
+import { formatCount } from '../../core/format/quantities.ts'
 import { messageLine } from '../../core/query-errors.ts'
 import type { ExplainReport, FailedAttempt, JobStep, SuspendedReason } from '../../index.ts'
 import { documentText } from './json-output.ts'
@@ -85,7 +86,7 @@ function detailsText({
     isOpen && signals !== undefined ? `for ${signals.join(', ')}` : [],
     isOpen && until !== null ? `until ${until.toISOString()}` : [],
     isOpen && children !== null
-      ? `${countText(children.unfinished)} of ${children.started} jobs have not ended`
+      ? `${countText(children.unfinished)} of ${formatCount(children.started, 'job')} ${children.unfinished.value === 1 ? 'has' : 'have'} not ended`
       : [],
     child === null ? [] : `job ${child}`,
     error === null ? [] : headline(error.message),

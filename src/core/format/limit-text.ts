@@ -17,5 +17,5 @@ export function rateLimitText(rate: NamedRate | undefined): string {
 export function usedSlotsText(used: number, max: number, heldBy: readonly string[] = []): string {
   const [first] = heldBy
   if (first === undefined) return `${used} of ${max} are running`
-  return `${used} of ${max} slots are held, by job ${first}${used > 1 ? ` and ${used - 1} more` : ''}`
+  return `${used} of ${max} ${max === 1 ? 'slot is' : 'slots are'} held, by job ${first}${used > 1 ? ` and ${used - 1} more` : ''}`
 }

@@ -35,6 +35,8 @@ export interface MemberResponse {
   /** Why it is down, or its most urgent finding. */
   readonly reason: string | null
   readonly findings: number
+  /** As on its overview. They do not change `status`. */
+  readonly notes: readonly QueueNoteResponse[]
   /** Null while it is down or pending. */
   readonly counts: {
     readonly due: CountResponse
@@ -168,6 +170,7 @@ export interface OverviewResponse extends PolledResponse {
   readonly kinds: readonly KindResponse[]
   /** Why the pending jobs wait. Each job counts once. */
   readonly waits: readonly WaitResponse[]
+  readonly notes: readonly QueueNoteResponse[]
   readonly pausedQueues: readonly string[]
   readonly limitedQueues: readonly {
     readonly queue: string
@@ -180,6 +183,17 @@ export interface OverviewResponse extends PolledResponse {
   /** If there are dead jobs, and none died in the last hour: when the newest one died. */
   readonly lastDeadAt?: Time
 }
+
+/** A queue that is stopped, or whose jobs have waited for a limit for over five minutes without a finding. */
+export type QueueNoteResponse =
+  | { readonly state: 'paused' | 'group-paused' | 'held'; readonly queue: string }
+  | {
+      readonly state: 'limit'
+      readonly queue: string
+      readonly waitMs: number
+      /** The due jobs, without those of groups that are paused or on hold. */
+      readonly kinds: readonly { readonly kind: string; readonly jobs: CountResponse }[]
+    }
 
 /** The reasons of due jobs come first. `turn`: the jobs wait for a free worker. `key`: for another job with their key. */
 export type WaitReason =

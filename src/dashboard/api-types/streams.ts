@@ -22,6 +22,8 @@ export interface ConsumerResponse {
   readonly lag: number
   /** The process that is consuming; null if there is none. */
   readonly holder: string | null
+  /** The rule of the finding that the overview has about it, such as `consumer-stuck`. Null if there is none. */
+  readonly rule: string | null
 }
 
 /** `GET api/streams/events?stream=…&after=…` */

@@ -2,6 +2,7 @@ import type { OverviewResponse, RatesResponse } from '../api-types/overview.ts'
 import type { Mill, Rates, WorkerRecord } from '../../index.ts'
 import { readDrainTimes } from '../../metrics/drain-times.ts'
 import { getOrLast } from '../cached-query.ts'
+import { toQueueNotes } from '../queue-notes.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import { toFailureResponse } from './failures-routes.ts'
 import { toFindingResponses } from './finding-response.ts'
@@ -90,6 +91,7 @@ async function readOverview(
     hasAllFailures: failures.isComplete,
     kinds,
     waits: toWaitResponses(kinds, queues, knownWaits),
+    notes: toQueueNotes({ stats, queues, waits: knownWaits, findings: attention }),
     pausedQueues: queues.filter(({ paused }) => paused).map(({ queue }) => queue),
     limitedQueues: queues.flatMap(({ queue, limits }) =>
       limits === undefined ? [] : { queue, limits: toLimitStatusResponse(limits) },

@@ -1,6 +1,6 @@
 import { cappedCount, MAX_WAITING_EVENTS } from '../../core/counts.ts'
 import { defineStream, typed } from '../../index.ts'
-import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
+import type { Finding, Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
 import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/streams.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import { cachedRoute, fixedRoute } from '../route.ts'
@@ -10,9 +10,12 @@ const MAX_EVENTS = 200
 export const streamsRoutes: Routes = {
   'GET streams': fixedRoute(
     { key: 'streams' },
-    async (_call, { mill }): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
+    async (_call, { mill, statsCache }): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
       const streams = await mill.streams.list()
-      return { streams: await Promise.all(streams.map((each) => toStreamResponse(each, mill))) }
+      const findings = await statsCache.attention.get()
+      return {
+        streams: await Promise.all(streams.map((each) => toStreamResponse(each, findings, mill))),
+      }
     },
   ),
   'GET streams/events': cachedRoute(['stream', 'after', 'limit'], async (call, context) => {
@@ -47,14 +50,21 @@ async function readEvents(
   }
 }
 
-async function toStreamResponse(record: StreamRecord, mill: Mill): Promise<StreamResponse> {
+async function toStreamResponse(
+  record: StreamRecord,
+  findings: readonly Finding[],
+  mill: Mill,
+): Promise<StreamResponse> {
   const { stream, head, events, waiting } = record
+  const consumers = await mill.streams.consumers(streamByName(stream))
+  const ruleOf = (name: string): string | null =>
+    findings.find(({ subject, consumer }) => subject === stream && consumer === name)?.rule ?? null
   return {
     stream,
     head,
     events,
     waiting: cappedCount(waiting, MAX_WAITING_EVENTS),
-    consumers: await mill.streams.consumers(streamByName(stream)),
+    consumers: consumers.map((each) => ({ ...each, rule: ruleOf(each.as) })),
   }
 }
 

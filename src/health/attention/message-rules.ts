@@ -50,6 +50,7 @@ export function laggingConsumers(facts: Facts): readonly Finding[] {
         ...ofRule(hasReader ? 'consumer-behind' : 'consumer-stopped'),
         level: 'warning',
         subject: stream,
+        consumer,
         message: hasReader ? `${behind}.` : `${behind}, and no process is running it.`,
         cure: hasReader
           ? `Look for errors in the log of its process, or read larger batches. ${offset}`

@@ -112,7 +112,7 @@ test('a stream shows the position of its consumers, and its events', async () =>
       })
     },
   })
-  await page.getByText('stopped').waitFor()
+  await page.getByText('no process').waitFor()
   await page.getByRole('link', { name: 'sales' }).click()
   await page.getByText('{"sale":1}').click()
   await expect.poll(() => page.locator('pre.json').innerText()).toBe('{\n  "sale": 1\n}')

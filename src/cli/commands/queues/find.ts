@@ -1,4 +1,5 @@
-import type { GroupRecord, Mill, QueueRecord } from '../../../index.ts'
+import type { GroupRecord, Mill, QueueRecord, Stats } from '../../../index.ts'
+import { readBacklog } from '../../../metrics/drain-times.ts'
 import { printWarning } from '../../input/option-warnings.ts'
 import type { ListedQueue } from '../../output/queue-text.ts'
 
@@ -14,8 +15,11 @@ export async function findQueue(mill: Mill, queue: string): Promise<QueueRecord 
 /** Only a queue that waits for its limits gets an estimate: for others, the workers decide. */
 export async function listQueues(mill: Mill): Promise<readonly ListedQueue[]> {
   const queues: ListedQueue[] = []
+  let stats: Stats | undefined
   for (const record of await mill.queues.list()) {
-    const backlog = record.limits?.isWaiting ? await mill.queues.backlog(record.queue) : null
+    const backlog = record.limits?.isWaiting
+      ? await readBacklog(mill, record.queue, (stats ??= await mill.jobs.stats()))
+      : null
     queues.push({ ...record, ...(backlog && { backlog }) })
   }
   return queues

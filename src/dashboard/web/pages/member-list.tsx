@@ -7,6 +7,8 @@ import { CountCell, Name } from '../components/labels.tsx'
 import { Empty, Table } from '../components/table.tsx'
 import { Sentence } from '../components/time.tsx'
 import { capitalized } from '../../../core/format/sentence.ts'
+import { formatNames } from '../../../core/format/quantities.ts'
+import { NOTE_LABELS, noteHeading } from '../format/queue-notes.ts'
 import { Page } from '../layout/page.tsx'
 import { memberUrl } from '../store/member.ts'
 import { useQuery } from '../store/use-query.ts'
@@ -62,8 +64,16 @@ export function MembersPage(): VNode {
   )
 }
 
-function MemberRow({ name, status, reason, findings, counts }: MemberResponse): VNode {
-  const [label, glyph, tone] = BADGES[status]
+function MemberRow({ name, status, reason, findings, notes, counts }: MemberResponse): VNode {
+  const [note] = notes
+  const [label, glyph, tone] =
+    status === 'ok' && note !== undefined
+      ? ([
+          NOTE_LABELS[note.state],
+          note.state === 'limit' ? 'scheduled' : 'paused',
+          'retrying',
+        ] as const)
+      : BADGES[status]
   return (
     <tr>
       <td class="k">
@@ -81,6 +91,12 @@ function MemberRow({ name, status, reason, findings, counts }: MemberResponse): 
           <Sentence text={status === 'down' ? capitalized(reason) : reason} />
         )}
         {findings > 1 ? <span class="tag">{findings - 1} more</span> : null}
+        {[...Map.groupBy(notes, ({ state }) => state)].map(([state, same]) => (
+          <div key={state}>
+            {noteHeading(state, same.length)}:{' '}
+            <bdi>{formatNames(same.map(({ queue }) => queue))}</bdi>
+          </div>
+        ))}
       </td>
       {COUNTS.map((count) =>
         counts === null ? (

@@ -1,55 +1,41 @@
 import type { VNode } from 'preact'
 import { formatNames } from '../../../../core/format/quantities.ts'
+import type { QueueNoteResponse } from '../../../api-types/overview.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { distanceText } from '../../format/duration.ts'
-import { countText, pluralize } from '../../format/numbers.ts'
-import { hasUnreportedWait, isHeld, waitsFor } from './queue-status.ts'
-import type { QueueFacts } from './queue-status.ts'
+import { countText } from '../../format/numbers.ts'
+import { noteHeading } from '../../format/queue-notes.ts'
 
 const MAX_NAMES = 5
 const MAX_WAITS = 3
 
-/** Pauses, holds and limits are deliberate, so they are no findings at first. They must still be obvious. */
-export function QueueNotes({ of }: { of: readonly QueueFacts[] }): VNode | null {
-  const paused = of.filter(({ isPaused }) => isPaused)
-  const held = of.filter(isHeld)
-  const partly = of.filter((queue) => waitsFor(queue, 'group-paused'))
-  const waiting = of.filter(hasUnreportedWait).toSorted((one, other) => other.waitMs - one.waitMs)
-  if (paused.length + partly.length + held.length + waiting.length === 0) return null
+/** The queues whose jobs wait for a pause, a hold or a limit. */
+export function QueueNotes({ of }: { of: readonly QueueNoteResponse[] }): VNode | null {
+  if (of.length === 0) return null
+  const stopped = of.filter(({ state }) => state !== 'limit')
+  const waiting = of.filter((note) => note.state === 'limit')
   return (
     <div class="card stopped-queues">
-      <Queues of={paused} state="paused" />
-      <Queues of={partly} state="paused for some groups" />
-      <Queues of={held} state="on hold" />
-      {waiting.slice(0, MAX_WAITS).map((queue) => (
-        <LongWait key={queue.queue} of={queue} />
+      {[...Map.groupBy(stopped, ({ state }) => state)].map(([state, notes]) => (
+        <p key={state}>
+          <Glyph name="paused" tone="retrying" />
+          <b>{noteHeading(state, notes.length)}:</b>
+          {notes.slice(0, MAX_NAMES).map(({ queue }) => (
+            <NameLink key={queue} page="queues" of={queue} />
+          ))}
+          {notes.length > MAX_NAMES ? <Link page="queues">Show all</Link> : null}
+        </p>
+      ))}
+      {waiting.slice(0, MAX_WAITS).map((note) => (
+        <LongWait key={note.queue} {...note} />
       ))}
     </div>
   )
 }
 
-function Queues({ of, state }: { of: readonly QueueFacts[]; state: string }): VNode | null {
-  if (of.length === 0) return null
-  return (
-    <p>
-      <Glyph name="paused" tone="retrying" />
-      <b>
-        {pluralize(of.length, 'queue')} {of.length === 1 ? 'is' : 'are'} {state}:
-      </b>
-      {of.slice(0, MAX_NAMES).map(({ queue }) => (
-        <NameLink key={queue} page="queues" of={queue} />
-      ))}
-      {of.length > MAX_NAMES ? <Link page="queues">Show all</Link> : null}
-    </p>
-  )
-}
-
-function LongWait({ of: { queue, kinds, waitMs } }: { of: QueueFacts }): VNode {
-  const jobs = kinds
-    .filter(({ due }) => due.value > 0)
-    .toSorted((one, other) => other.due.value - one.due.value)
-    .map(({ kind, due }) => `${kind} (${countText(due)})`)
+function LongWait({ queue, kinds, waitMs }: Extract<QueueNoteResponse, { state: 'limit' }>): VNode {
+  const names = formatNames(kinds.map(({ kind, jobs }) => `${kind} (${countText(jobs)})`))
   return (
     <p class="long-wait">
       <Glyph name="scheduled" tone="running" />
@@ -57,7 +43,8 @@ function LongWait({ of: { queue, kinds, waitMs } }: { of: QueueFacts }): VNode {
         <b>
           <NameLink page="queues" of={queue} /> is at its limit.
         </b>{' '}
-        Jobs of <bdi>{formatNames(jobs)}</bdi> are waiting, the oldest for {distanceText(waitMs)}.
+        Jobs{names === '' ? null : <bdi> of {names}</bdi>} are waiting, the oldest for{' '}
+        {distanceText(waitMs)}.
       </span>
     </p>
   )

@@ -7,6 +7,7 @@ import type {
   WaitResponse,
 } from '../../../api-types/overview.ts'
 import type { LimitStatusResponse } from '../../../api-types/values.ts'
+import { NOTE_LABELS } from '../../format/queue-notes.ts'
 import type { GlyphName } from '../../format/states.ts'
 
 /** What the overview knows about one queue. */
@@ -47,30 +48,20 @@ export function queuesOf(overview: OverviewResponse | null): readonly QueueFacts
   })
 }
 
-export function isHeld({ limits }: QueueFacts): boolean {
+function isHeld({ limits }: QueueFacts): boolean {
   return limits !== undefined && limits.heldUntil !== null
 }
 
-export function waitsFor({ waits }: QueueFacts, reason: WaitReason): boolean {
+function waitsFor({ waits }: QueueFacts, reason: WaitReason): boolean {
   return waits.some((each) => each.reason === reason)
 }
 
-const LONG_WAIT_MS = 300_000
 // A running job frees its slot for a moment, so a short wait does not show what a queue waits for.
 const NOTABLE_WAIT_MS = 10_000
 
 export function isAtLimit(queue: QueueFacts): boolean {
   const { limits, isPaused, waitMs } = queue
   return limits?.isWaiting === true && !isPaused && !isHeld(queue) && waitMs > NOTABLE_WAIT_MS
-}
-
-/** Only a target tells a planned backlog from an accident, so without one this is a fact and no finding. */
-export function hasUnreportedWait(queue: QueueFacts): boolean {
-  return (
-    isAtLimit(queue) &&
-    queue.waitMs > LONG_WAIT_MS &&
-    !hasRule(queue.summary?.finding, 'waits-too-long')
-  )
 }
 
 export interface Status {
@@ -83,9 +74,9 @@ export function statusOf(queue: QueueFacts): Status {
   const { kinds, waits, summary, isPaused, waitMs } = queue
   const finding = summary?.finding
   const tone = finding?.level === 'error' ? 'dead' : 'retrying'
-  if (isPaused) return { label: 'Paused', glyph: 'paused', tone }
+  if (isPaused) return { label: NOTE_LABELS.paused, glyph: 'paused', tone }
   if (isHeld(queue) && !hasRule(finding, 'provider-down'))
-    return { label: 'On hold', glyph: 'scheduled', tone }
+    return { label: NOTE_LABELS.held, glyph: 'scheduled', tone }
   if (waitsFor(queue, 'no-worker')) {
     const label = kinds.every(({ workers }) => workers === 0) ? 'No worker' : 'Unhandled kind'
     return { label, glyph: 'warn', tone: 'dead' }
@@ -93,9 +84,10 @@ export function statusOf(queue: QueueFacts): Status {
   if (finding?.isCause === true) return { label: 'Occupies slots', glyph: 'warn', tone }
   if (finding !== undefined)
     return { label: traitsOf(finding)?.label ?? 'Needs attention', glyph: 'warn', tone }
-  if (waitsFor(queue, 'group-paused')) return { label: 'Group paused', glyph: 'paused', tone }
+  if (waitsFor(queue, 'group-paused'))
+    return { label: NOTE_LABELS['group-paused'], glyph: 'paused', tone }
   if (waitsFor(queue, 'group-held')) return { label: 'Group on hold', glyph: 'scheduled', tone }
-  if (isAtLimit(queue)) return { label: 'At its limit', glyph: 'scheduled', tone: 'running' }
+  if (isAtLimit(queue)) return { label: NOTE_LABELS.limit, glyph: 'scheduled', tone: 'running' }
   // One finding covers all the queues that wait for the same full workers.
   if (waitMs > 60_000) return { label: 'Waiting', glyph: 'due', tone: '' }
   if (kinds.some(({ perMinute }) => perMinute.completed > 0))

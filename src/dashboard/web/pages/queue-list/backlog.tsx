@@ -1,16 +1,11 @@
 import type { VNode } from 'preact'
+import { drainText } from '../../../../core/format/trend-text.ts'
 import type { BacklogResponse } from '../../../api-types/queues.ts'
 import { GroupText } from '../../components/decision-text.tsx'
-import { distanceText } from '../../format/duration.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { useQuery } from '../../store/use-query.ts'
 
 const LIMIT_NAMES = { concurrency: 'concurrency limit', rate: 'rate limit', hold: 'hold' } as const
-
-/** With spaces that do not break. */
-function timeLeft(end: string, now: string): string {
-  return distanceText(Math.max(1_000, Date.parse(end) - Date.parse(now))).replaceAll(' ', '\u00A0')
-}
 
 /** The binding limit of a queue that waits for its limits, and when the queue drains. */
 export function Backlog({ queue }: { queue: string }): VNode | null {
@@ -24,7 +19,7 @@ export function Backlog({ queue }: { queue: string }): VNode | null {
       {group === undefined ? 'the whole queue' : <GroupText group={group} />}.{' '}
       {drainsAt === null
         ? `${backlog} has no estimate, because no run has ended in the last hour.`
-        : `${backlog} drains in about ${timeLeft(drainsAt, data.at)}, if workers keep up and no job is added.`}
+        : `${backlog} ${drainText({ ms: Date.parse(drainsAt) - Date.parse(data.at), exact: true })}, if no job is added.`}
     </p>
   )
 }

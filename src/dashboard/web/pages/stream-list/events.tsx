@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { EventsResponse } from '../../../api-types/streams.ts'
+import type { EventsResponse, StreamResponse } from '../../../api-types/streams.ts'
 import { Json } from '../../components/document.tsx'
 import { Empty } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
@@ -10,19 +10,31 @@ import { bytesText } from '../../format/numbers.ts'
 
 const PAGE_SIZE = 50
 
+/** The offsets above `after`, up to `last`. The offsets of a stream have no gaps. */
+interface Range {
+  readonly after: number
+  readonly last: number
+}
+
 /** The events of a stream, newest first. Reading them changes no offset. */
-export function Events({ stream, head }: { stream: string; head: number }): VNode {
+export function Events({ of: { stream, head, events: kept } }: { of: StreamResponse }): VNode {
+  const trimmed = head - kept
+  const endingAt = (last: number): Range => ({ after: Math.max(trimmed, last - PAGE_SIZE), last })
   // Null: always the newest.
-  const [after, setAfter] = useState<number | null>(null)
-  const from = after ?? Math.max(0, head - PAGE_SIZE)
-  const path = `streams/events?stream=${encodeURIComponent(stream)}&after=${from}`
+  const [range, setRange] = useState<Range | null>(null)
+  const { after, last } = range ?? endingAt(head)
+  const path = `streams/events?stream=${encodeURIComponent(stream)}&after=${after}`
   const { data } = useQuery<EventsResponse>(path)
-  const events = data?.events ?? []
+  // The server skips trimmed events, and returns later ones instead.
+  const events = (data?.events ?? []).filter(({ offset }) => offset <= last)
+  const above = Math.max(trimmed, last)
+  const newer = above < head ? { after: above, last: above + PAGE_SIZE } : null
+  const hasOlder = after > trimmed
   return (
     <section>
       <h2>Events</h2>
       {data !== null && events.length === 0 ? (
-        <Empty>There are no events here. Older ones may have been trimmed.</Empty>
+        <Empty>There are no events here.</Empty>
       ) : (
         <ol class="events">
           {events.toReversed().map((event) => (
@@ -37,22 +49,14 @@ export function Events({ stream, head }: { stream: string; head: number }): VNod
         </ol>
       )}
       <div class="list-end">
-        <span />
-        {after === null ? null : (
-          <button
-            type="button"
-            data-key="["
-            onClick={() => setAfter(from + PAGE_SIZE >= head ? null : from + PAGE_SIZE)}
-          >
-            Newer
+        <span class="dim">{hasOlder || trimmed === 0 ? null : 'Earlier events were trimmed.'}</span>
+        {range === null ? null : (
+          <button type="button" data-key="[" onClick={() => setRange(newer)}>
+            {newer === null ? 'Newest' : 'Newer'}
           </button>
         )}
-        {from === 0 ? null : (
-          <button
-            type="button"
-            data-key="]"
-            onClick={() => setAfter(Math.max(0, from - PAGE_SIZE))}
-          >
+        {!hasOlder ? null : (
+          <button type="button" data-key="]" onClick={() => setRange(endingAt(after))}>
             Older
           </button>
         )}

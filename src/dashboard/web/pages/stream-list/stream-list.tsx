@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import type { Rule } from '../../../../core/finding-rules.ts'
 import { formatNumber } from '../../../../core/numbers.ts'
 import type {
   ConsumerResponse,
@@ -52,7 +53,7 @@ export function StreamsPage({ route }: PageProps): VNode {
           {streams.flatMap((stream) => rowsOf(stream))}
         </Table>
       )}
-      {of === null || one === undefined ? null : <Events stream={of} head={one.head} />}
+      {of === null || one === undefined ? null : <Events key={of} of={one} />}
     </Page>
   )
 }
@@ -95,22 +96,28 @@ function StreamCells({ stream, rows }: { stream: StreamResponse; rows: number })
   )
 }
 
+const PROBLEMS: Readonly<Partial<Record<string, string>>> = {
+  'consumer-stopped': 'stopped',
+  'consumer-behind': 'behind',
+  'consumer-stuck': 'does not advance',
+} satisfies Record<Extract<Rule, `consumer-${string}`>, string>
+
 function ConsumerCells({
   as,
   offset,
   lag,
   holder,
+  rule,
   exact,
 }: ConsumerResponse & { readonly exact: boolean }): VNode {
-  const isStopped = holder === null && lag > 0
   return (
     <>
       <td class="k">
         <Name>{as}</Name>
-        {isStopped ? <ProblemTag text="stopped" /> : null}
+        {rule === null ? null : <ProblemTag text={PROBLEMS[rule] ?? rule} />}
       </td>
       <td class="n w">{formatNumber(offset)}</td>
-      <td class={`n behind ${isStopped ? 'dead b' : ''}`}>
+      <td class={`n behind ${rule === null ? '' : 'dead b'}`}>
         <Count of={{ value: lag, exact }} />
       </td>
       <td class="w">
