@@ -99,7 +99,8 @@ test('a kind is forgotten with its limits, but only when no worker declares it',
   expect(await t.mill.kinds.list()).toEqual([])
   expect(await limitsOf(t.mill)).toEqual({})
   const { items } = await t.mill.decisions.list().page()
-  expect(items[0]).toMatchObject({
+  expect(items[0]).toMatchObject({ what: 'forget-kind', name: 'charge', by: 'ada' })
+  expect(items[1]).toMatchObject({
     name: 'api',
     detail: 'limits-removed',
     isDeclared: true,

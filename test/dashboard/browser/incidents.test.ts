@@ -216,6 +216,7 @@ test('blocked event loop: the job names the worker that was blocked, and is canc
   await operator.follow('Open job')
   await operator.findsCause(/The event loop of that worker was blocked/)
   await operator.press('Cancel')
+  await operator.press('Cancel 1 job')
   await operator.cures(/was cancelled/)
   expect(await incident.headlineAfter5Minutes()).toBe('No problems detected')
 })

@@ -41,14 +41,13 @@ test('a refused job says that it waits for corrected code, also after Cancel and
     .worker()
     .handle(pay, (_, run) => run.pause({ for: Date.now() }))
     .run({ until: 'idle' })
-  const [reason] = (await mill.jobs.explain(id)).reasons
-  const error = reason?.code === 'refused' ? reason.error : 'missing'
   await go(`/jobs/${id}`)
   await page.getByText('It waits for corrected code').waitFor()
+  await page.getByTitle('Findings that need attention').waitFor()
   const text = await page.getByRole('main').innerText()
   expect(text).toContain('Run 1 was refused')
   expect(text).not.toMatch(/Retrying|Run 1 failed/)
-  expect(text.split(error.slice(0, 60))).toHaveLength(2)
+  expect(text.split('it is a timestamp')).toHaveLength(2)
 
   await page.getByRole('button', { name: 'Cancel', exact: true }).click()
   await page.getByRole('button', { name: 'Undo' }).click()

@@ -78,7 +78,7 @@ test('saving limits does not erase those that someone else has saved meanwhile',
 
   await mill.queues.limit('sync', { concurrency: 7 })
   await button(page, 'Undo').click()
-  await page.getByText('Now its override is: 7 at once.').waitFor()
+  await page.getByText('Now its override is: 7 at once, and it has no reason.').waitFor()
   expect((await queueOf(mill))?.limits?.override).toEqual({ concurrency: 7 })
 })
 

@@ -37,9 +37,10 @@ const LINKS: Readonly<Record<PageName, string>> = {
 export function PageFindings(): VNode | null {
   const current = useValue(route)
   const { data } = useQuery<OverviewResponse>(OVERVIEW_PATH, current.of === null ? 30_000 : 5_000)
-  const findings = (data?.attention ?? []).filter(
-    ({ page, related }) => leadsTo(page, current) || (related && leadsTo(related, current)),
-  )
+  const findings = (data?.attention ?? [])
+    .filter(({ page, related }) => leadsTo(page, current) || (related && leadsTo(related, current)))
+    // The page of a refused job has the same error and advice.
+    .filter(({ rule }) => rule !== 'runs-refused' || current.of === null)
   return findings.length === 0 ? null : <Findings of={findings} here={current.page} />
 }
 
