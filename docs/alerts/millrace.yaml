@@ -70,7 +70,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ with $labels.member }}{{ . }}: {{ end }}A handler holds the lock {{ $labels.lock }} although its run has ended'
+          summary: '{{ with $labels.member }}{{ . }}: {{ end }}A handler holds a lock although its run has ended'
       - alert: MillraceLoginRefused
         expr: millrace_findings{rule="login-refused"}
         for: 5m

@@ -7,7 +7,7 @@ import { bodyParameters, queryParameters } from './parameters.ts'
 import { HttpError } from './http-error.ts'
 import { jsonResponse } from './responses.ts'
 import { maySeePayloads } from './route.ts'
-import type { RouteContext, Call } from './route.ts'
+import type { SharedContext, Call } from './route.ts'
 import { ROUTES } from './routes/routes.ts'
 import { createRedaction } from './secrets/redaction.ts'
 import type { Target } from './target.ts'
@@ -15,7 +15,7 @@ import type { Target } from './target.ts'
 export interface ApiCall {
   readonly viewer: Viewer
   readonly target: Extract<Target, { readonly type: 'api' }>
-  readonly context: RouteContext
+  readonly context: SharedContext
   readonly isFleet: boolean
   readonly hidesServer: boolean
 }
@@ -39,8 +39,8 @@ export async function handleApiRequest(
   if (lastAction !== null && viewer.level === 'operate') shared.expireCaches(lastAction)
   const seesPayloads = maySeePayloads(viewer, shared.settings)
   const cache = shared.cache.forRights({ level: viewer.level, seesPayloads, hidesServer })
-  const redaction = createRedaction(shared.settings.redact, seesPayloads)
-  const stats = statsForViewer(shared.statsCache, seesPayloads)
+  const redaction = createRedaction(shared.redactor, seesPayloads)
+  const stats = statsForViewer(shared.statsCache, { seesPayloads, ...redaction })
   const context = { ...shared, ...trackReadTimes(cache, stats), redaction }
   const call: Call = { viewer, seesPayloads, hidesServer, parameters, id: target.id }
   if (route.type === 'cached')

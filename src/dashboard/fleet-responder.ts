@@ -13,7 +13,7 @@ import type { VisibleMembers } from './member-list.ts'
 import type { FleetDashboardOptions } from './options.ts'
 import { jsonResponse, withSecurityHeaders } from './responses.ts'
 import { createRouteContext } from './route-context.ts'
-import type { RouteContext } from './route.ts'
+import type { SharedContext, SharedSettings } from './route.ts'
 import { ROUTE_NAMES } from './routes/routes.ts'
 import { sessionResponse } from './routes/session-routes.ts'
 
@@ -28,7 +28,7 @@ const MAX_CONCURRENT_CHECKS = 10
  */
 export function createFleetResponder<Context>(
   fleet: Fleet,
-  settings: RouteContext['settings'],
+  settings: SharedSettings,
   access: FleetDashboardOptions<Context>['access'],
 ): Responder<Context> {
   const { clock, origin } = fleetContextOf(fleet)
@@ -36,7 +36,7 @@ export function createFleetResponder<Context>(
   const listMembers = createMemberList(fleet, settings, changed)
   const scrape = createFleetScrape(fleet, { targets: settings.targets })
   // A member that is removed or reopened loses its caches with its client.
-  const routeContexts = new WeakMap<Mill, RouteContext>()
+  const routeContexts = new WeakMap<Mill, SharedContext>()
 
   async function respondForMember(
     incoming: Incoming,

@@ -7,7 +7,7 @@ import { handleApiRequest } from './api.ts'
 import { fileResponse, pageResponse } from './page-files.ts'
 import { HttpError, toHttpError } from './http-error.ts'
 import { errorResponse, withSecurityHeaders } from './responses.ts'
-import type { RouteContext } from './route.ts'
+import type { SharedContext } from './route.ts'
 import { ROUTE_NAMES } from './routes/routes.ts'
 import { targetOf } from './target.ts'
 import type { Target } from './target.ts'
@@ -46,7 +46,7 @@ export function createHandler<Context>(
 }
 
 export function createClientResponder<Context>(
-  routeContext: RouteContext,
+  routeContext: SharedContext,
   access: AccessCheck<Context>,
 ): Responder<Context> {
   const { origin } = routeContext.clientContext
@@ -81,7 +81,7 @@ export async function authorize(
 export async function respondToViewer(
   incoming: Incoming,
   viewer: Viewer,
-  context: RouteContext,
+  context: SharedContext,
 ): Promise<Response> {
   const { request, target, isFleet = false, hidesServer = false } = incoming
   if (target.type === 'metrics') return context.metrics.fetch(request)
@@ -143,11 +143,11 @@ const HEALTH_TIMEOUT_MS = 1_000
 const NO_JOB = '0'.repeat(26)
 
 /** Responds with 200 if the database replies within a second, otherwise 503. The check is cached for 2 s. */
-async function healthResponse({ cache, mill, clientContext }: RouteContext): Promise<Response> {
+async function healthResponse({ cache, mill, clientContext }: SharedContext): Promise<Response> {
   const isHealthy = await new Promise<boolean>((resolve) => {
     const stop = clientContext.clock.after(HEALTH_TIMEOUT_MS, () => resolve(false))
     cache
-      .get({ key: 'health' }, async () => ({ job: await mill.jobs.get(NO_JOB) }))
+      .get({ key: 'health' }, async () => ({ exists: (await mill.jobs.get(NO_JOB)) !== null }))
       .then(
         () => resolve(true),
         () => resolve(false),

@@ -7,9 +7,8 @@ import type { Viewer } from './access.ts'
 import type { MemberResponse, QueueNoteResponse } from './api-types/overview.ts'
 import { HttpError, toHttpError } from './http-error.ts'
 import { toQueueNotes } from './queue-notes.ts'
-import { maySeePayloads } from './route.ts'
 import type { RouteContext } from './route.ts'
-import { toFindingResponses } from './routes/finding-response.ts'
+import { toFindingSummaries } from './routes/finding-response.ts'
 
 /** The members that a request may see, each with its access. */
 export type VisibleMembers = ReadonlyMap<string, Viewer>
@@ -46,9 +45,9 @@ export function createMemberList(
       each.status === 'read' ? each.value.at.getTime() : Infinity,
     )
     const members = [...visible]
-      .map(([name, viewer]) => ({
+      .map(([name]) => ({
         name,
-        ...describe(results.get(name), maySeePayloads(viewer, settings)),
+        ...describe(results.get(name)),
       }))
       .toSorted(
         (one, other) =>
@@ -66,17 +65,14 @@ interface Summary extends Pick<Stats, 'at' | 'total' | 'workers'> {
   readonly notes: readonly QueueNoteResponse[]
 }
 
-function describe(
-  result: MemberResult<Summary> | undefined,
-  seesPayloads: boolean,
-): Omit<MemberResponse, 'name'> {
+function describe(result: MemberResult<Summary> | undefined): Omit<MemberResponse, 'name'> {
   const unread = { findings: 0, notes: [], counts: null }
   if (result?.status === 'failed')
     return { ...unread, status: 'down', reason: unavailable(result.error).message }
   if (result?.status === 'timeout') return { ...unread, status: 'down', reason: TIMEOUT }
   if (result?.status !== 'read') return { ...unread, status: 'pending', reason: null }
   const { total, workers, notes } = result.value
-  const findings = toFindingResponses(result.value.findings, seesPayloads)
+  const findings = toFindingSummaries(result.value.findings)
   const [worst] = findings
   return {
     status: worst?.level ?? 'ok',

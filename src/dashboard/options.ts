@@ -5,7 +5,7 @@ import { InvalidOptionError } from '../errors.ts'
 import type { DurationInput, JobKind } from '../index.ts'
 import type { Access, AccessCheck } from './access.ts'
 import { hideSecrets } from './secrets/hide-secrets.ts'
-import type { Redact } from './secrets/redaction.ts'
+import type { Redact } from './secrets/redactor.ts'
 
 /** Options for `dashboard()`. Only `access` is required. */
 export interface DashboardOptions<Context> {
@@ -50,14 +50,14 @@ export interface DashboardOptions<Context> {
    */
   kinds?: readonly JobKind[] | undefined
   /**
-   * Who sees inputs, results, carries, attachments, notes, keys, groups and the messages of errors:
+   * Who sees inputs, results, carries, attachments, notes, keys, groups, lock names and the messages of errors:
    * users with `'view'` access, only users with `'operate'` access, or no one (`'never'`).
    * Default: `'operate'`.
    */
   payloads?: 'view' | 'operate' | 'never' | undefined
   /**
    * Redacts values before they leave the server. Default: `hideSecrets`. Your function receives the
-   * parsed document, or the text of an error or a note, and returns what the viewer sees.
+   * parsed document, or the text of an error, note, key, group or lock name, and returns what the viewer sees.
    */
   redact?: Redact | undefined
   /**

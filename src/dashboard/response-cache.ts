@@ -3,6 +3,7 @@ import type { Clock } from '../core/time/clock.ts'
 import type { PolledResponse, Time } from './api-types/values.ts'
 import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
 import type { CachedQuery } from './cached-query.ts'
+import type { NoStoredData } from './secrets/no-stored-values.ts'
 
 /** A serialized response, shared by the viewers with the same rights. */
 export interface CachedResponse {
@@ -33,7 +34,10 @@ export interface CacheOptions {
 
 /** Caches the responses of the routes that viewers poll. */
 export interface ResponseCache {
-  get(options: CacheOptions, read: () => Promise<ResponseData>): Promise<CachedResponse>
+  get<T extends ResponseData>(
+    options: CacheOptions,
+    read: () => Promise<T & NoInfer<NoStoredData<T>>>,
+  ): Promise<CachedResponse>
   /** A view of the cache that shares no response with other rights. Routes get only such a view. */
   forRights(rights: Readonly<Record<string, string | boolean>>): ResponseCache
   /** Marks the entries of all rights as stale after a manual change. */

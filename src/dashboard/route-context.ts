@@ -1,20 +1,22 @@
 import { contextOf } from '../core/contracts/client-context.ts'
+import { notice } from '../core/contracts/telemetry.ts'
 import type { Mill } from '../index.ts'
 import { createExporter, createScrape } from '../metrics/metrics.ts'
 import { createResponseCache } from './response-cache.ts'
-import type { RouteContext } from './route.ts'
-import { createRedaction } from './secrets/redaction.ts'
+import type { SharedContext, SharedSettings } from './route.ts'
+import { createRedactor } from './secrets/redactor.ts'
 import { createStatsCache } from './stats-cache.ts'
 
 export const USAGE = 'dashboard(await open(database), { access })'
 
+const REDACT_THREW = "the dashboard's redact function threw, so the value is hidden"
 const MAX_KNOWN_ACTIONS = 1_000
 
 export function createRouteContext(
   mill: Mill,
-  settings: RouteContext['settings'],
+  { redact, ...settings }: SharedSettings,
   onChange?: () => void,
-): RouteContext {
+): SharedContext {
   const clientContext = contextOf(mill, USAGE)
   const cache = createResponseCache(clientContext.clock)
   const statsCache = createStatsCache(mill, clientContext.clock, settings)
@@ -25,7 +27,14 @@ export function createRouteContext(
     clientContext,
     cache,
     statsCache,
-    redaction: createRedaction(settings.redact),
+    redactor: createRedactor(redact, ({ kind, part }, error) =>
+      notice({
+        origin: clientContext.origin,
+        level: 'error',
+        message: REDACT_THREW,
+        facts: { kind, part, error },
+      }),
+    ),
     metrics: createExporter(createScrape(mill, { targets: settings.targets })),
     expireCaches(action) {
       if (action !== undefined) {

@@ -8,13 +8,22 @@ import type { ResponseCache, CachedResponse, CacheOptions, ResponseData } from '
 import type { StatsCache } from './stats-cache.ts'
 import type { DashboardSettings } from './options.ts'
 import type { Parameters } from './parameters.ts'
+import type { NoStoredData, NoStoredValues } from './secrets/no-stored-values.ts'
+import type { Redactor } from './secrets/redactor.ts'
 import type { Redaction } from './secrets/redaction.ts'
 import { HttpError } from './http-error.ts'
 
-/** The dependencies of all routes. */
+export type SharedSettings = Omit<DashboardSettings<never>, 'access'>
+
+/** What all requests for one client share. */
+export interface SharedContext extends Omit<RouteContext, 'redaction'> {
+  readonly redactor: Redactor
+}
+
+/** The dependencies of a route, for one viewer. */
 export interface RouteContext {
   readonly mill: Mill
-  readonly settings: Omit<DashboardSettings<never>, 'access'>
+  readonly settings: Omit<SharedSettings, 'redact'>
   readonly clientContext: ClientContext
   readonly cache: ResponseCache
   readonly statsCache: StatsCache
@@ -58,15 +67,26 @@ export function cachedRoute(names: ParameterNames, handle: RouteHandler<CachedRe
 }
 
 /** A cached route without parameters, so its key is constant. */
-export function fixedRoute(options: CacheOptions, read: RouteHandler<ResponseData>): Route {
-  return cachedRoute([], (call, context) => context.cache.get(options, () => read(call, context)))
+export function fixedRoute<T extends ResponseData>(
+  options: CacheOptions,
+  read: RouteHandler<T & NoInfer<NoStoredData<T>>>,
+): Route {
+  return cachedRoute([], (call, context) =>
+    context.cache.get<T>(options, () => read(call, context)),
+  )
 }
 
-export function readRoute(names: ParameterNames, handle: RouteHandler): Route {
+export function readRoute<T extends object>(
+  names: ParameterNames,
+  handle: RouteHandler<T & NoInfer<NoStoredValues<T>>>,
+): Route {
   return { type: 'read', names, handle }
 }
 
-export function changeRoute(names: ParameterNames, handle: RouteHandler): Route {
+export function changeRoute<T extends object>(
+  names: ParameterNames,
+  handle: RouteHandler<T & NoInfer<NoStoredValues<T>>>,
+): Route {
   return { type: 'change', names, handle }
 }
 

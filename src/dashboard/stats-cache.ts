@@ -1,10 +1,11 @@
 import { WITHOUT_MESSAGE } from '../core/contracts/without-message.ts'
 import type { Clock } from '../core/time/clock.ts'
-import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
+import type { Failures, Finding, KindRecord, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
 import type { DashboardSettings } from './options.ts'
 import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
 import type { CachedQuery } from './cached-query.ts'
-import type { ResponseCache } from './response-cache.ts'
+import type { ResponseCache, ResponseData } from './response-cache.ts'
+import { ifPermitted } from './published-kind.ts'
 
 /** Statistics that several pages show. Each has its own TTL, so a slow query does not make the others stale. */
 export interface StatsCache {
@@ -18,6 +19,7 @@ export interface StatsCache {
   /** Use `statsForViewer` instead of these two. */
   readonly failuresWithoutMessage: CachedQuery<Failures>
   readonly causesWithoutMessage: CachedQuery<Failures>
+  readonly kinds: CachedQuery<readonly KindRecord[]>
   readonly attention: CachedQuery<readonly Finding[]>
 }
 
@@ -42,13 +44,17 @@ export function createStatsCache(
     failuresByCause: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures({ byCause: true })),
     failuresWithoutMessage: withoutMessage(false),
     causesWithoutMessage: withoutMessage(true),
+    kinds: cached(SLOW_QUERY_TTL_MS, async () => (await ifPermitted(mill.kinds.list())) ?? []),
     attention: cached(SLOW_QUERY_TTL_MS, () => mill.health.attention({ targets })),
   }
 }
 
 /** Groups and their counts would tell a viewer who may not see payloads which messages are equal. */
-export function statsForViewer(shared: StatsCache, seesPayloads: boolean): StatsCache {
-  if (seesPayloads) return shared
+export function statsForViewer(
+  shared: StatsCache,
+  { seesPayloads, followsCauses }: Readonly<Record<'seesPayloads' | 'followsCauses', boolean>>,
+): StatsCache {
+  if (seesPayloads) return followsCauses ? shared : { ...shared, failuresByCause: shared.failures }
   const { failuresWithoutMessage: failures, causesWithoutMessage: failuresByCause } = shared
   return { ...shared, failures, failuresByCause }
 }
@@ -71,10 +77,10 @@ export function trackReadTimes(
     },
   })
   const get: ResponseCache['get'] = (options, read) =>
-    cache.get(options, async () => {
+    cache.get<ResponseData>(options, async () => {
       // The cache keeps this function, and calls it for each later read.
       cachedAt = Infinity
-      const data = await read()
+      const data: ResponseData = await read()
       return { ...data, cachedAt }
     })
   return {

@@ -53,9 +53,13 @@ function scans(substring: string): number {
   const conditions = {
     search: { type: 'text', substring, text: substring },
     text: undefined,
-    acceptsKind: undefined,
+    hasKey: false,
+    kindChecks: [],
   } as const
-  const search = createJobSearch(conditions, createRedaction(hideSecrets))
+  const search = createJobSearch(
+    conditions,
+    createRedaction({ redact: hideSecrets, isDefault: true }, true),
+  )
   const input = '{"name":"Ada","token":"abc123"}'
   using matchAll = vi.spyOn(String.prototype, 'matchAll')
   expect(search?.accepts?.({ kind: 'order', dedupKey: 'order 7', input })).toBe(true)

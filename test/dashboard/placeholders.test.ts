@@ -26,19 +26,3 @@ test('the real value "hidden" is an ordinary value, also beside a secret', async
   expect(await search('hidden-gems')).toMatchObject({ items: [{ id }] })
   expect(await search('text: token=hidden')).toMatchObject({ items: [] })
 })
-
-test.each<readonly [what: string, stored: unknown, edited: unknown]>([
-  ['in its place', { token: 't0p', n: 1 }, { token: 'hidden', n: 2 }],
-  ['under a new name', { token: 't0p' }, { apiKey: 'hidden' }],
-  ['in a moved item', [{ token: 't0p' }], [{ token: 'new' }, { token: 'hidden' }]],
-  ['in an edited link', { url: '/a?token=t0p' }, { url: '/b?token=hidden' }],
-  ['beside the real value', ['hidden', 'sk_live_12345678'], ['hidden', 'hidden', 'more']],
-])('a copy is refused with a placeholder %s', async (_what, stored, edited) => {
-  await using t = await setup()
-  const { id } = await t.mill.enqueue(publish, stored)
-  const input = JSON.stringify(edited)
-  expect(await boardOf(t.mill).post('api/jobs/copy', { id, input })).toMatchObject({
-    status: 400,
-    text: expect.stringContaining('hides a secret'),
-  })
-})

@@ -3,7 +3,12 @@ import { expect, onTestFinished, test } from 'vitest'
 import { defineJob } from 'millrace'
 import { findingsText } from '../../src/cli/output/findings-text.ts'
 import { causesFirst } from '../../src/core/format/causes-first.ts'
-import { toFindingResponses } from '../../src/dashboard/routes/finding-response.ts'
+import { dashboardSettings } from '../../src/dashboard/options.ts'
+import { createRouteContext } from '../../src/dashboard/route-context.ts'
+import {
+  toFindingResponses,
+  toFindingSummaries,
+} from '../../src/dashboard/routes/finding-response.ts'
 import { createRedaction } from '../../src/dashboard/secrets/redaction.ts'
 import { queuesOf, statusOf } from '../../src/dashboard/web/pages/overview/queue-status.ts'
 import { RunTimeoutError } from '../../src/errors.ts'
@@ -18,6 +23,7 @@ import { executorOn } from '../support/executor.ts'
 import { until } from '../support/until.ts'
 import { openScene } from './scene.ts'
 import type { OpenScene } from './scene.ts'
+import { setup } from '../support/mill.ts'
 
 const order = defineJob('order', { queue: 'orders' })
 const letter = defineJob('letter', { queue: 'mail' })
@@ -249,14 +255,14 @@ test('a cause moves ahead of the failures of its kind, and other findings keep t
   ])
 })
 
-test("the dashboard redacts the name of a session's program", () => {
+test("the dashboard redacts the name of a session's program", async () => {
   const cause = { kind: 'order', message: 'session 7 (ada, role app)', application: 'ada' }
-  const redaction = createRedaction(() => '$&')
-  expect(toFindingResponses([{ ...WAIT, cause }], true, redaction)[0]?.cause).toEqual({
-    kind: 'order',
-    message: 'session 7 ($&, role app)',
-  })
-  expect(toFindingResponses([{ ...WAIT, cause }], true)[0]).not.toHaveProperty('cause')
+  await using t = await setup()
+  const shared = createRouteContext(t.mill, dashboardSettings({ access: () => 'view' }))
+  const redaction = createRedaction({ redact: () => '$&', isDefault: false }, true)
+  const [finding] = await toFindingResponses([{ ...WAIT, cause }], { ...shared, redaction })
+  expect(finding?.cause).toEqual({ kind: 'order', message: 'session 7 ($&, role app)' })
+  expect(toFindingSummaries([{ ...WAIT, cause }])[0]).not.toHaveProperty('cause')
 })
 
 test("a timeout's error asks what the run waited for, before it suggests more time", () => {

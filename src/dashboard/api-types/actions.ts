@@ -1,6 +1,6 @@
 import type { ChangeResponse } from './jobs.ts'
 import type { PauseResponse } from './queues.ts'
-import type { PolledResponse, QueueLimitsResponse, Time } from './values.ts'
+import type { PolledResponse, QueueLimitsResponse, Redacted, Time } from './values.ts'
 
 /** `GET api/kinds`: the names in use, sorted. */
 export interface KindsResponse extends PolledResponse {
@@ -142,10 +142,10 @@ export interface AuditEntryResponse {
   /** The old and new values, where they are recorded. */
   readonly before?: object
   readonly after?: object
-  /** The queue, schedule, kind, stream, lock or outbox. For jobs: their kind, or `jobs` if that is not known. */
+  /** The queue, schedule, kind, stream, lock or outbox. For jobs: their kind, or `jobs` if that is not known. `hidden` for a hidden lock. */
   readonly name: string
-  /** Absent if it is not about a group. Null for a viewer who may not see payloads. */
-  readonly group?: string | null
+  /** Absent if it is not about a group. Null if it is hidden. */
+  readonly group?: Redacted | null
   /** The job, if it is about only one. */
   readonly jobId: string | null
   /** Only for jobs and `trim-stream`: how many. Null: the change is in progress, or was interrupted. */

@@ -3,6 +3,7 @@ import type {
   PolledResponse,
   PageResponse,
   PercentilesResponse,
+  Redacted,
   Time,
 } from './values.ts'
 
@@ -12,17 +13,17 @@ export type WaitingName = 'due' | 'scheduled' | 'retrying' | 'paused' | 'suspend
 export interface JobErrorResponse {
   readonly name: string
   /** For a viewer who may not see payloads, a fixed sentence that says so. */
-  readonly message: string
+  readonly message: Redacted
   /** The HTTP status. Absent if it has none. */
   readonly status?: number
   /** Such as `ECONNRESET`. Absent if it has none. */
-  readonly code?: string
+  readonly code?: Redacted
 }
 
 /** The error of a run or a step. */
 export interface RunErrorResponse extends JobErrorResponse {
   /** Null also for a viewer who may not see payloads. */
-  readonly stack: string | null
+  readonly stack: Redacted | null
   /** The direct cause first. Absent if there is none, or if an older release recorded the error. */
   readonly causes?: readonly JobErrorResponse[]
 }
@@ -42,8 +43,8 @@ export interface JobResponse {
   readonly id: string
   readonly kind: string
   readonly queue: string
-  /** Absent if it has no group. Null for a viewer who may not see payloads. */
-  readonly group?: string | null
+  /** Absent if it has no group. Null if it is hidden. */
+  readonly group?: Redacted | null
   readonly state: StateName
   /** Why it waits; null if it does not. */
   readonly waiting: WaitingName | null
@@ -84,10 +85,10 @@ export interface SearchResponse {
 
 /** A job in a list, with what tells it from the others. */
 export interface JobRowResponse extends JobResponse {
-  /** `hidden` if it has a redacted value of the input. Null also for a viewer who may not see payloads. */
-  readonly dedupKey?: string | null
+  /** `hidden` if `redact` changes it, or if it has a redacted value of the input. Null also for a viewer who may not see payloads. */
+  readonly dedupKey?: Redacted | null
   /** The start of the redacted input, which ends with `…` if there is more. Null for such a viewer. */
-  readonly preview?: string | null
+  readonly preview?: Redacted | null
   /** Only for a dead outbox message that blocks later messages of its key. */
   readonly haltsKey?: true
   /** Only for a suspended workflow: its latest three open steps, and how many are open. */
@@ -99,7 +100,7 @@ export interface JobRowResponse extends JobResponse {
 
 /** The stored JSON text. `text` is null if it was omitted because of its size. */
 export interface DocumentResponse {
-  readonly text: string | null
+  readonly text: Redacted | null
   readonly bytes: number
   /** The values and names that `redact` has replaced, as arguments of `text.slice`. Absent if there are none. */
   readonly redacted?: readonly (readonly [start: number, end: number])[]
@@ -113,7 +114,7 @@ export interface JobPageResponse extends PolledResponse {
     readonly reasons: readonly ReasonResponse[]
     /** Steps that have been running for a few seconds. `entry`: its record in `steps`, if it has one. */
     readonly runningSteps?: readonly {
-      readonly name: string
+      readonly name: Redacted
       readonly attempt: number
       readonly startedAt: Time
       readonly entry?: number | undefined
@@ -133,7 +134,7 @@ export interface JobPageResponse extends PolledResponse {
   readonly steps: PageResponse<StepResponse>
   /** The newest 50 signals that were sent to it, newest first. */
   readonly signals: readonly {
-    readonly name: string
+    readonly name: Redacted
     readonly sentAt: Time
     readonly isRead: boolean
   }[]
@@ -156,7 +157,7 @@ export interface JobPageResponse extends PolledResponse {
 
 /** The end of a job's output, with one block for each step, and for each run outside of steps. */
 export interface OutputResponse {
-  readonly blocks: readonly { jobId: string; step: string | null; text: string }[]
+  readonly blocks: readonly { jobId: string; step: Redacted | null; text: Redacted }[]
   readonly hasEarlier: boolean
   readonly isTruncated: boolean
 }
@@ -184,18 +185,18 @@ export interface JobDetailsResponse extends JobResponse {
     readonly done: number
     readonly total: number | null
     /** Absent for a viewer who may not see payloads. */
-    readonly message?: string
+    readonly message?: Redacted
   } | null
   readonly schedule: { readonly name: string; readonly boundary: Time } | null
   readonly by: string | null
   readonly why: string | null
   readonly traceId: string | null
-  readonly dedupKey: string | null
+  readonly dedupKey: Redacted | null
   readonly input: DocumentResponse | null
   readonly carry: DocumentResponse | null
   readonly result: DocumentResponse | null
   readonly attachment: DocumentResponse | null
-  readonly note: string | null
+  readonly note: Redacted | null
 }
 
 /** A reason of `jobs.explain`: its code, and a sentence. */
@@ -229,7 +230,7 @@ export interface EntryResponse {
   readonly decision: string | null
   readonly by: string | null
   readonly why: string | null
-  readonly note: string | null
+  readonly note: Redacted | null
   readonly attachment: DocumentResponse | null
   readonly error: RunErrorResponse | null
   /** Only for a run that was lost because the event loop of its worker was blocked. */
@@ -242,7 +243,7 @@ export interface EntryResponse {
 export interface LogLineResponse {
   readonly at: Time
   readonly run: number
-  readonly text: string
+  readonly text: Redacted
   /** To follow the log, pass that of the newest line as `cursor`, with `order=oldest`. */
   readonly cursor: string
 }
@@ -261,10 +262,12 @@ export interface StepResponse {
       }[]
     | undefined
   /** Only for `run.receive`: the names of its signals. */
-  readonly signals?: readonly string[]
+  readonly signals?: readonly Redacted[]
+  /** Only if `redact` changes one of `signals`, so that they cannot be sent. */
+  readonly hasHiddenSignals?: true
   /** Its position among the steps. */
   readonly entry: number
-  readonly name: string
+  readonly name: Redacted
   readonly type: 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
   readonly outcome: 'waiting' | 'completed' | 'failed' | 'timed-out'
   readonly startedAt: Time
@@ -272,7 +275,7 @@ export interface StepResponse {
   /** The end of a sleep or a timeout. */
   readonly until: Time | null
   /** The name of the signal that would end this wait. Null also if `redact` changes the name. */
-  readonly signal: string | null
+  readonly signal: Redacted | null
   /** The result of a step or the data of a signal, for a viewer who may see payloads. */
   readonly value: DocumentResponse | null
   readonly error: EntryResponse['error']
@@ -319,9 +322,9 @@ export interface ChangeResponse {
   /** In a dry run of `signal`: the names that the first jobs wait for. */
   readonly signals?: readonly string[]
   /** For a retry: steps that run again. */
-  readonly repeated?: readonly string[]
+  readonly repeated?: readonly Redacted[]
   /** For a retry: steps that completed after the failure, and are not undone. */
-  readonly afterFailure?: readonly string[]
+  readonly afterFailure?: readonly Redacted[]
   /** For a retry: jobs that are skipped, up to 100. */
   readonly blocked?: readonly {
     readonly id: string

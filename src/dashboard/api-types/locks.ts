@@ -1,4 +1,4 @@
-import type { PolledResponse, Time } from './values.ts'
+import type { PolledResponse, Redacted, Time } from './values.ts'
 
 /** `GET api/locks` */
 export interface LocksResponse extends PolledResponse {
@@ -12,7 +12,8 @@ export interface ReleaseResponse {
 }
 
 export interface LockResponse {
-  readonly name: string
+  /** Null if it is hidden: it counts as a payload. */
+  readonly name: Redacted | null
   readonly owner: string
   readonly token: number
   readonly acquiredAt: Time

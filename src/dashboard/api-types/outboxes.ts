@@ -1,6 +1,6 @@
 import type { JobErrorResponse } from './jobs.ts'
 import type { KindResponse } from './overview.ts'
-import type { CountResponse, PolledResponse, Time } from './values.ts'
+import type { CountResponse, PolledResponse, Redacted, Time } from './values.ts'
 
 /** `GET api/outboxes` */
 export interface OutboxesResponse extends PolledResponse {
@@ -32,7 +32,7 @@ export interface OutboxResponse {
 export interface LaggingKeyResponse {
   readonly outbox: string
   /** Null for a viewer who may not see payloads. */
-  readonly key: string | null
+  readonly key: Redacted | null
   /** The first message. */
   readonly id: string
   /** When the oldest message became due. */
@@ -46,7 +46,7 @@ export interface LaggingKeyResponse {
 export interface HaltedKeyResponse {
   readonly outbox: string
   /** Null for a viewer who may not see payloads. */
-  readonly key: string | null
+  readonly key: Redacted | null
   /** The dead message. */
   readonly id: string
   readonly deadSince: Time

@@ -4,6 +4,7 @@ import type {
   LimitStatusResponse,
   PolledResponse,
   PercentilesResponse,
+  Redacted,
   Time,
 } from './values.ts'
 
@@ -270,7 +271,7 @@ export interface FailureResponse {
   /** A job with this error. */
   readonly example: string
   /** The first stack frame in the application's own code. */
-  readonly frame: string | null
+  readonly frame: Redacted | null
   /** Failed runs, in 12 buckets from `from` to now. */
   readonly trend: readonly number[]
 }

@@ -6,6 +6,7 @@ import type {
   LimitStatusResponse,
   PolledResponse,
   QueueLimitsResponse,
+  Redacted,
   Time,
 } from './values.ts'
 
@@ -64,14 +65,14 @@ export interface BacklogResponse extends PolledResponse {
     readonly due: number
     /** The binding limit. */
     readonly limit: 'concurrency' | 'rate' | 'hold'
-    /** Absent for a limit of the whole queue. Null for a viewer who may not see payloads. */
-    readonly group?: string | null
+    /** Absent for a limit of the whole queue. Null if it is hidden. */
+    readonly group?: Redacted | null
     /** An estimate of when the last due job starts. Null if the run time is not known. */
     readonly drainsAt: Time | null
   } | null
 }
 
-/** `POST api/queues/groups`: the groups that have pending or running jobs, or settings. */
+/** `POST api/queues/groups`: the groups that have pending or running jobs, or settings, unless `redact` hides their name. */
 export interface GroupsResponse extends PolledResponse {
   readonly groups: readonly GroupResponse[]
   /** Pass it as `cursor`. Null on the last page. */
@@ -79,7 +80,7 @@ export interface GroupsResponse extends PolledResponse {
 }
 
 export interface GroupResponse {
-  readonly group: string
+  readonly group: Redacted
   readonly running: number
   readonly due: CountResponse
   readonly oldestDueAt: Time | null
@@ -107,8 +108,8 @@ export interface DecisionResponse {
   /** The old and new limits or defaults. */
   readonly before?: object
   readonly after?: object
-  /** Absent if it applies to the whole queue. Null for a viewer who may not see payloads. */
-  readonly group?: string | null
+  /** Absent if it applies to the whole queue. Null if it is hidden. */
+  readonly group?: Redacted | null
   readonly by: string | null
   readonly why: string | null
 }

@@ -105,7 +105,10 @@ export interface CopyRequest {
   readonly id: string
   /** A ULID for the copy. A repeated request with the same one enqueues nothing. */
   readonly newId?: string
-  /** The JSON text of the new input. Without it the copy has the input of the job. */
+  /**
+   * The JSON text of the new input. Without it the copy has the input of the job. A hidden value that it has as it was
+   * shown, or that `redact` has dropped, keeps its stored value.
+   */
   readonly input?: string
   /** `original` replaces a dead message that halts its outbox key. */
   readonly position?: 'last' | 'original'

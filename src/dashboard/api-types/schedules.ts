@@ -1,6 +1,6 @@
 import type { JobResponse } from './jobs.ts'
 import type { PauseResponse } from './queues.ts'
-import type { CountResponse, PolledResponse, Time } from './values.ts'
+import type { CountResponse, PolledResponse, Redacted, Time } from './values.ts'
 
 /** `GET api/schedules` */
 export interface SchedulesResponse extends PolledResponse {
@@ -13,8 +13,8 @@ export interface ScheduleResponse extends PauseResponse {
   readonly name: string
   readonly kind: string
   readonly queue: string
-  /** Absent if its jobs have no group. Null for a viewer who may not see payloads. */
-  readonly group?: string | null
+  /** Absent if its jobs have no group. Null if it is hidden. */
+  readonly group?: Redacted | null
   readonly cron: string | null
   readonly everyMs: number | null
   readonly timezone: string

@@ -4,6 +4,9 @@
  */
 export type Time = string
 
+/** A user's text as this viewer may see it, after `redact`. In JSON it is a plain string. */
+export type Redacted = string & { readonly isRedacted: true }
+
 /** A count. With `exact: false` it is a lower bound. */
 export interface CountResponse {
   readonly value: number

@@ -21,6 +21,7 @@ import type { Call, RouteContext, Routes } from '../route.ts'
 import { priorityOf } from './job-selection.ts'
 import { toDeclarationResponse } from './kinds-routes.ts'
 import { hasLiveWorker, readKnownNames } from './known-names.ts'
+import { explainInputErrors } from './input-errors.ts'
 
 export const enqueueRoutes: Routes = {
   'GET kinds': fixedRoute(
@@ -29,14 +30,16 @@ export const enqueueRoutes: Routes = {
   ),
   'GET kinds/options': readRoute(
     ['kind'],
-    async ({ parameters, seesPayloads }, context): Promise<KindOptionsResponse> => {
+    async ({ parameters }, context): Promise<KindOptionsResponse> => {
       const kind = checkName('kind', parameters.required('kind'))
       const isDefined = context.settings.kinds.has(kind)
       const job = isDefined ? undefined : await findNewestJob(kind, context)
       const record = isDefined ? null : await ifPermitted(context.mill.kinds.get(kind))
       return {
         isDefined,
-        ...(record !== null && { declared: toDeclarationResponse(record, seesPayloads) }),
+        ...(record !== null && {
+          declared: toDeclarationResponse(record, kind, context.redaction),
+        }),
         like:
           job === undefined
             ? null
@@ -75,7 +78,7 @@ async function enqueue(call: Call, context: RouteContext): Promise<EnqueueRespon
   const { result } = await mill.decisions.record(
     { what: 'enqueue-jobs', ...decision },
     async () => {
-      const result = await write()
+      const result = await explainInputErrors(write, { kind: name }, context)
       return { result, applied: result.outcome === 'kept' ? 0 : 1 }
     },
   )

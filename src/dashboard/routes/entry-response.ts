@@ -2,16 +2,17 @@ import { APPLIED_NOTE, STALL_NOTE } from '../../core/contracts/stored-markers.ts
 import type { JournalEntry, RecordedError } from '../../index.ts'
 import type { EntryResponse } from '../api-types/jobs.ts'
 import { dueTime } from './job-response.ts'
-import type { Visibility } from './job-response.ts'
+import type { Redaction } from '../secrets/redaction.ts'
 
-export interface EntryContext extends Visibility {
+export interface EntryContext {
+  readonly redaction: Redaction
   readonly kind: string
 }
 
 /** An entry of the journal. Fields that its outcome does not have are null. */
 export function toEntryResponse(
   entry: JournalEntry,
-  { kind, seesPayloads, redaction }: EntryContext,
+  { kind, redaction }: EntryContext,
 ): EntryResponse {
   return {
     outcome: entry.outcome,
@@ -27,14 +28,9 @@ export function toEntryResponse(
     decision: 'decision' in entry ? entry.decision : null,
     by: 'by' in entry ? entry.by : null,
     why: 'why' in entry ? entry.why : null,
-    note:
-      entry.note !== null && seesPayloads
-        ? redaction.text(entry.note, { kind, part: 'note' })
-        : null,
-    attachment: seesPayloads
-      ? redaction.document(entry.attachment, { kind, part: 'attachment' })
-      : null,
-    error: errorWithStack(errorOfEntry(entry), { kind, redaction }),
+    note: redaction.note(entry.note, kind),
+    attachment: redaction.document(entry.attachment, { kind, part: 'attachment' }),
+    error: redaction.runError(errorOfEntry(entry), kind),
     // The note itself is only for viewers who see payloads.
     ...(entry.note?.startsWith(STALL_NOTE) === true && { wasBlocked: true }),
     ...(entry.outcome === 'rescheduled' &&
@@ -46,14 +42,4 @@ export function errorOfEntry(entry: JournalEntry): RecordedError | null {
   if ('error' in entry) return entry.error
   if (entry.outcome === 'completed') return entry.errorAfterTransaction ?? null
   return ('interruption' in entry ? entry.interruption : null) ?? null
-}
-
-export function errorWithStack(
-  error: RecordedError | null,
-  { kind, redaction }: Omit<EntryContext, 'seesPayloads'>,
-): EntryResponse['error'] {
-  if (error === null) return null
-  const stack = redaction.stack(error, kind)
-  const causes = error.causes?.map((cause) => redaction.error(cause, kind))
-  return { ...redaction.error(error, kind), stack, ...(causes !== undefined && { causes }) }
 }

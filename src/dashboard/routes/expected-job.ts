@@ -22,13 +22,13 @@ export async function changeExpectedJobs(
   context: RouteContext,
   change: JobChange,
 ): Promise<ChangeResponse> {
-  const { parameters, seesPayloads } = call
+  const { parameters } = call
   const expected = parameters.nested('expected')
   if (expected === undefined) return changeSelectedJobs(call, context, change)
   const id = onlyId(parameters)
   const read = async (): Promise<JobResponse | undefined> => {
     const { items } = await context.mill.jobs.list({ id }, { bodies: false }).page()
-    return items.map((job) => toJobResponse(job, { seesPayloads, redaction: context.redaction }))[0]
+    return items.map((job) => toJobResponse(job, context.redaction))[0]
   }
   const before = await read()
   // After a removal, the page counts what remains.

@@ -8,6 +8,7 @@ import type { Redaction } from '../secrets/redaction.ts'
 import { groupName } from './stored-error.ts'
 import { cachedRoute } from '../route.ts'
 import { SLOW_QUERY_TTL_MS } from '../stats-cache.ts'
+import type { Redacted } from '../api-types/values.ts'
 
 export const failuresRoutes: Routes = {
   'GET failures': cachedRoute(['last', 'kind', 'byCause'], async ({ parameters }, context) => {
@@ -61,7 +62,12 @@ export function toFailureResponse(group: FailureGroup, redaction: Redaction): Fa
     firstAt: group.firstAt.toISOString(),
     lastAt: group.lastAt.toISOString(),
     example: group.example,
-    frame: group.frame,
+    frame: frameOf(group, redaction),
     trend: group.trend,
   }
+}
+
+/** A line of a message may look like a frame, and the message may quote a child's. */
+function frameOf({ frame, kind, error }: FailureGroup, redaction: Redaction): Redacted | null {
+  return frame === null ? null : redaction.text(frame, { kind, part: 'error' }, error.message)
 }

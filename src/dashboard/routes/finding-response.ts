@@ -1,22 +1,38 @@
+import { traitsOf } from '../../core/finding-rules.ts'
 import type { Rule } from '../../core/finding-rules.ts'
 import type { Finding } from '../../index.ts'
 import type { FindingResponse, PageName, LinkResponse } from '../api-types/overview.ts'
 import { timeOrNull } from './job-response.ts'
 import { shellQuote } from '../../core/text.ts'
 import type { Redaction } from '../secrets/redaction.ts'
+import type { RouteContext } from '../route.ts'
+import { visibleGroup } from './visible-group.ts'
 
-/** Without `redaction`, the errors and causes of the findings are left out. */
-export function toFindingResponses(
+export async function toFindingResponses(
   findings: readonly Finding[],
-  seesPayloads: boolean,
-  redaction?: Redaction,
-): readonly FindingResponse[] {
+  context: RouteContext,
+): Promise<readonly FindingResponse[]> {
+  const { redaction } = context
+  const responses = findings
+    .filter(({ isEffect }) => !isEffect)
+    .map(async (finding) => {
+      const { group, subject, cause } = finding
+      const isShown = isAboutLock(finding)
+        ? redaction.name(subject ?? '', 'lock', []) !== null
+        : group === undefined || (await visibleGroup(group, subject ?? undefined, context)) !== null
+      return {
+        ...toFindingResponse(withError(isShown ? finding : withoutNames(finding), redaction)),
+        ...(cause && { cause: toCauseResponse(cause, redaction) }),
+      }
+    })
+  return Promise.all(responses)
+}
+
+/** For the list of a fleet's members, which shows no user's value to anyone. */
+export function toFindingSummaries(findings: readonly Finding[]): readonly FindingResponse[] {
   return findings
     .filter(({ isEffect }) => !isEffect)
-    .map((each) => ({
-      ...toFindingResponse(withError(each, redaction), seesPayloads),
-      ...(each.cause && redaction && { cause: toCauseResponse(each.cause, redaction) }),
-    }))
+    .map((each) => toFindingResponse(withoutNames(each)))
 }
 
 /** A program chooses its own name, so that may contain any data. */
@@ -29,17 +45,15 @@ function toCauseResponse(
   return { kind, message: message.replace(`(${application},`, () => `(${shown},`) }
 }
 
-function withError(finding: Finding, redaction: Redaction | undefined): Finding {
+function withError(finding: Finding, redaction: Redaction): Finding {
   const { message, error, kind = '' } = finding
-  if (error === undefined || redaction === undefined) return finding
+  if (error === undefined) return finding
   const shown = redaction.text(error, { kind, part: 'error' })
   return { ...finding, message: `${message} Last error: ${shown}` }
 }
 
-function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
-  const { code, rule, level, subject, message, cure, since } = seesPayloads
-    ? finding
-    : withoutGroup(finding)
+function toFindingResponse(finding: Finding): FindingResponse {
+  const { code, rule, level, subject, message, cure, since } = finding
   const [page, related] = pagesOf(finding)
   return {
     code,
@@ -54,8 +68,20 @@ function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResp
   }
 }
 
-function withoutGroup(finding: Finding): Finding {
+function isAboutLock(finding: Finding): boolean {
+  return traitsOf(finding)?.subject === 'lock'
+}
+
+/** Without the name of its group or lock. */
+function withoutNames(finding: Finding): Finding {
   const { group, message, cure } = finding
+  if (isAboutLock(finding)) {
+    const name = shellQuote(finding.subject ?? '')
+    const command = cure
+      .replace(` release ${name} `, ' release <name> ')
+      .replace(` -- ${name}`, ' -- <name>')
+    return { ...finding, subject: null, cure: command }
+  }
   if (group === undefined) return finding
   const option = `--group${group.startsWith('-') ? '=' : ' '}${shellQuote(group)}`
   return {

@@ -1,39 +1,61 @@
-import type { GroupRecord } from '../../index.ts'
+import type { GroupListOptions, GroupRecord } from '../../index.ts'
 import type { GroupResponse, GroupsResponse } from '../api-types/queues.ts'
-import type { Routes } from '../route.ts'
+import type { RouteContext, Routes } from '../route.ts'
 import { timeOrNull } from './job-response.ts'
 import { checkSeesGroups } from './jobs-filter.ts'
 import { toLimitsResponse } from './limits-response.ts'
 import { cachedRoute } from '../route.ts'
+import { visibleGroup } from './visible-group.ts'
+import type { Redacted } from '../api-types/values.ts'
 
 const DEFAULT_PAGE_SIZE = 50
 const MAX_PAGE_SIZE = 200
+const MAX_READS = 50
+
+type Query = GroupListOptions & { readonly limit: number }
+type GroupsPage = Pick<GroupsResponse, 'groups' | 'next'>
 
 export const groupsRoutes: Routes = {
   // Not GET: a cursor contains the name of a group, and URLs end up in logs.
   'POST queues/groups': cachedRoute(
     ['queue', 'order', 'from', 'cursor', 'limit'],
-    async ({ parameters, seesPayloads }, { cache, mill }) => {
+    async ({ parameters, seesPayloads }, context) => {
       checkSeesGroups(seesPayloads)
       const queue = parameters.required('queue')
-      const options = {
+      const query = {
         order: parameters.oneOf('order', ['name', 'backlog']),
         from: parameters.string('from'),
         cursor: parameters.string('cursor'),
         limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),
       }
-      const listing = mill.queues.groups(queue, options)
-      const key = JSON.stringify(['groups', queue, options])
-      return cache.get({ key }, async (): Promise<Omit<GroupsResponse, 'at' | 'refresh'>> => {
-        const { items, next } = await listing.page()
-        return { groups: items.map(toGroupResponse), next }
-      })
+      // Validates the query before the cache, so that bad ones do not evict its entries.
+      context.mill.queues.groups(queue, query)
+      const key = JSON.stringify(['groups', queue, query])
+      return context.cache.get({ key }, () => readGroups(queue, query, context))
     },
   ),
 }
 
-function toGroupResponse(record: GroupRecord): GroupResponse {
-  const { group, running, due, paused, override } = record
+/** Leaves out hidden groups. A cursor by name contains that of the last group, so such a page must end with a visible one. */
+async function readGroups(queue: string, query: Query, context: RouteContext): Promise<GroupsPage> {
+  const groups: GroupResponse[] = []
+  let { cursor } = query
+  for (let reads = 0; reads < MAX_READS; reads++) {
+    const options = { ...query, cursor, limit: query.limit - groups.length }
+    const { items, next } = await context.mill.queues.groups(queue, options).page()
+    for (const record of items) {
+      const group = await visibleGroup(record.group, queue, context)
+      if (group !== null) groups.push(toGroupResponse(group, record))
+    }
+    if (next === null || groups.length === query.limit || query.order === 'backlog')
+      return { groups, next }
+    cursor = next
+  }
+  return { groups, next: null }
+}
+
+function toGroupResponse(group: Redacted, record: GroupRecord): GroupResponse {
+  const { running, due, paused, override } = record
   return {
     group,
     running,

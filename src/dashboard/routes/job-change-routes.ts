@@ -1,33 +1,14 @@
-import { trackChange } from '../../core/contracts/unchanged.ts'
-import { createId } from '../../core/id.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { InvalidInputError, JsonText } from '../../index.ts'
-import type {
-  ChangedStep,
-  CopyOptions,
-  CopyResult,
-  JobTexts,
-  KindStep,
-  Mill,
-  StepOptions,
-} from '../../index.ts'
-import type { CancelResponse, EnqueueResponse, RetryResponse } from '../api-types/actions.ts'
+import type { ChangedStep, KindStep, Mill, StepOptions } from '../../index.ts'
+import type { CancelResponse, RetryResponse } from '../api-types/actions.ts'
 import type { ChangeResponse } from '../api-types/jobs.ts'
-import {
-  checkMayDelete,
-  checkMayUseKeys,
-  chosenId,
-  decisionFromRequest,
-  changeRoute,
-} from '../route.ts'
+import { checkMayDelete, changeRoute } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { HIDDEN } from '../../core/secrets/secret-names.ts'
-import { keepsPlaceholder } from '../secrets/placeholders.ts'
 import { changeExpectedJobs } from './expected-job.ts'
 import { CHANGE_FIELDS, inStates, isIds, priorityOf } from './job-selection.ts'
 import type { Selection } from './job-selection.ts'
 import { findReordering } from './message-order.ts'
-import { requireJob } from './job-kind.ts'
+import type { Redacted } from '../api-types/values.ts'
 
 const FIELDS = [...CHANGE_FIELDS, 'expected']
 
@@ -64,7 +45,6 @@ export const jobChangeRoutes: Routes = {
       }),
     })
   }),
-  'POST jobs/copy': changeRoute(['id', 'newId', 'input', 'group', 'position', 'why'], copy),
 }
 
 /** Of a filter, only the first step of a dry run counts them. */
@@ -104,7 +84,8 @@ async function retry(call: Call, context: RouteContext): Promise<RetryResponse> 
     discardSignals: parameters.boolean('discardSignals'),
     due: parameters.oneOf('due', ['now', 'as-before']),
   }
-  const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
+  const nameOf = ({ kind, step }: KindStep): Redacted =>
+    redaction.text(step, { kind, part: 'step' })
   return changeExpectedJobs(call, context, {
     what: 'retry-jobs',
     async apply(jobs, options) {
@@ -138,61 +119,6 @@ async function stepName(mill: Mill, jobs: Selection, entry: number): Promise<str
     'the job has no step with this entry. Reload the page.',
   )
 }
-
-/**
- * Enqueues a copy. The viewer may have edited the redacted input, which has the string `hidden` in place of
- * each secret.
- */
-async function copy(call: Call, context: RouteContext): Promise<EnqueueResponse> {
-  const { mill, redaction, clientContext } = context
-  const { parameters } = call
-  checkMayUseKeys(call)
-  const id = parameters.required('id')
-  const text = parameters.string('input')
-  const decision = decisionFromRequest(call)
-  const stored = await requireJob(mill, id)
-  const { kind } = stored
-  if (text?.includes(HIDDEN) === true && call.seesPayloads) {
-    const shown = redaction.document(stored.input, { kind, part: 'input' }, true)
-    if (shown !== null && keepsPlaceholder(shown, text))
-      throw new InvalidOptionError('input', HIDDEN, HIDDEN_SECRET_MESSAGE)
-  }
-  const input = text === undefined ? undefined : new JsonText(text)
-  const jobId = chosenId(call, 'newId') ?? createId(clientContext.clock.now())
-  const options = {
-    ...decision,
-    input,
-    id: jobId,
-    group: parameters.string('group'),
-    position: parameters.oneOf('position', ['last', 'original']),
-    kind: context.settings.kinds.get(kind),
-  }
-  const { result, applied } = await mill.decisions.record(
-    { what: 'enqueue-jobs', kind, jobId, ...decision },
-    () => trackChange((hidden) => copyAnyInput(context, stored, { ...options, ...hidden })),
-  )
-  return { ...result, outcome: applied === 0 ? 'kept' : 'inserted' }
-}
-
-/** Workers may have a newer schema than the dashboard, so they decide whether the input is valid. */
-async function copyAnyInput(
-  { mill, redaction }: RouteContext,
-  { id, kind }: JobTexts,
-  options: CopyOptions,
-): Promise<CopyResult> {
-  try {
-    return await mill.jobs.copy(id, options)
-  } catch (error) {
-    if (!(error instanceof InvalidInputError)) throw error
-    const copied = await mill.jobs.copy(id, { ...options, kind: undefined })
-    // A schema may quote the stored input.
-    const warning = redaction.text(error.message, { kind, part: 'error' })
-    return { id: copied.id, warnings: [warning, ...(copied.warnings ?? [])] }
-  }
-}
-
-const HIDDEN_SECRET_MESSAGE =
-  'the dashboard hides a secret there. Replace it with the real value, or copy the job without an input.'
 
 function toChangeResponse({ matched, applied, next }: ChangedStep): ChangeResponse {
   return { matched, applied, next }

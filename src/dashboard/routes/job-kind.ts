@@ -36,7 +36,8 @@ export async function kindInLastHour(
     byCause ? statsCache.failuresByCause : statsCache.failures
   ).get()
   const isWrapper = last.name === 'StepFailedError' || last.name === 'CallFailedError'
-  const [cause, ...causes] = byCause && isWrapper ? (last.causes ?? []) : []
+  const [cause, ...causes] =
+    byCause && redaction.followsCauses && isWrapper ? (last.causes ?? []) : []
   const stored = cause === undefined ? last : { ...cause, causes }
   // Like the error of a group, it is reduced to its key first and redacted second. The order changes the text.
   const id = errorIdOf(job.kind, redaction.error(errorKey(stored), job.kind))

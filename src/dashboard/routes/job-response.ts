@@ -3,22 +3,13 @@ import type { JobErrorResponse, JobResponse } from '../api-types/jobs.ts'
 import type { Time } from '../api-types/values.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 
-/** What a viewer sees of a job. */
-export interface Visibility {
-  readonly seesPayloads: boolean
-  readonly redaction: Redaction
-}
-
 /** A job in a list. */
-export function toJobResponse(
-  job: JobSummary,
-  { seesPayloads, redaction }: Visibility,
-): JobResponse {
+export function toJobResponse(job: JobSummary, redaction: Redaction): JobResponse {
   return {
     id: job.id,
     kind: job.kind,
     queue: job.queue,
-    ...groupField(job, seesPayloads),
+    ...groupField(job, redaction),
     state: job.state,
     waiting: job.state === 'pending' ? (job.suspended === true ? 'suspended' : job.waiting) : null,
     priority: job.priority,
@@ -44,10 +35,10 @@ function acknowledgedField(job: JobSummary): Pick<JobResponse, 'acknowledged'> {
 
 /** Like a key, a group usually comes from the input, and may be personal data. */
 export function groupField(
-  { group }: { readonly group?: string },
-  seesPayloads: boolean,
+  { group, kind }: { readonly group?: string; readonly kind: string },
+  redaction: Redaction,
 ): Pick<JobResponse, 'group'> {
-  return group === undefined ? {} : { group: seesPayloads ? group : null }
+  return group === undefined ? {} : { group: redaction.name(group, 'group', [kind]) }
 }
 
 export function timeOrNull(date: Date | null | undefined): Time | null {

@@ -10,9 +10,9 @@ import { SEARCH } from '../../core/contracts/job-search.ts'
 import { createJobSearch } from '../search/job-search.ts'
 import { checkSearchable, parseSearch, parsePrintedJson } from '../search/parse-search.ts'
 import type { Search } from '../search/parse-search.ts'
-import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { HIDDEN_MESSAGE } from '../secrets/redaction.ts'
 import { errorKey } from '../../index.ts'
+import { visibleGroup } from './visible-group.ts'
 
 export const FILTER_FIELDS: readonly string[] = [
   'id',
@@ -83,12 +83,29 @@ export async function parseJobFilter(
     text,
   }
   const { error, acceptsKind } = await parseErrorFilter(parameters, context, seesPayloads)
-  const jobSearch = createJobSearch({ search: inputSearch, text, acceptsKind }, context.redaction)
+  const kindChecks = [acceptsKind, await groupCheck(parameters.strings('group'), context)].filter(
+    (check) => check !== undefined,
+  )
+  const jobSearch = createJobSearch(
+    { search: inputSearch, text, hasKey: parameters.has('dedupKey'), kindChecks },
+    context.redaction,
+  )
   // A filter rejects undefined fields.
   const fields = Object.entries({ ...filter, error, [SEARCH]: jobSearch }).filter(
     ([, value]) => value !== undefined,
   )
   return Object.fromEntries([...fields, [AS_COUNTED, true]])
+}
+
+/** If a group is hidden for any kind, the filter must not match the jobs of that kind. Otherwise it needs no slow scan. */
+async function groupCheck(
+  groups: readonly string[] | undefined,
+  context: RouteContext,
+): Promise<((kind: string) => boolean) | undefined> {
+  if (groups === undefined) return undefined
+  const shown = await Promise.all(groups.map((group) => visibleGroup(group, undefined, context)))
+  if (!shown.includes(null)) return undefined
+  return (kind) => groups.every((group) => context.redaction.name(group, 'group', [kind]) !== null)
 }
 
 /** A search may name ids too. */
@@ -110,6 +127,9 @@ export function checkSeesGroups(seesPayloads: boolean): void {
 
 const NO_MESSAGES =
   'You may not search in the messages of errors. Pass an error as GET api/failures returns it.'
+
+const NO_CAUSES =
+  'with your own redact function, failures are not grouped by cause. Pass an error as GET api/failures returns it.'
 
 interface ErrorFilter {
   readonly error?: ErrorKey
@@ -139,11 +159,14 @@ async function parseErrorFilter(
   if (!seesPayloads && redacted.message !== HIDDEN_MESSAGE) {
     throw new HttpError(403, 'NO_PAYLOADS', NO_MESSAGES)
   }
+  if (redacted.byCause && !context.redaction.followsCauses) {
+    throw new InvalidOptionError('byCause', true, NO_CAUSES)
+  }
   const found = await findStoredError(redacted, context)
   const stored = { ...found, byCause: redacted.byCause, ...context.redaction.comparison }
   const acceptsKind = (of: string): boolean =>
     isShownAs(stored, redacted, (each) => context.redaction.error(each, of))
-  if (context.settings.redact !== hideSecrets) return { error: stored, acceptsKind }
+  if (!context.redaction.isDefault) return { error: stored, acceptsKind }
   // The default treats all kinds alike.
   return acceptsKind('') ? { error: stored } : { error: stored, acceptsKind }
 }
@@ -154,16 +177,12 @@ function isShownAs(
   { message, code }: ErrorKey,
   redact: (error: ErrorKey) => ErrorKey,
 ): boolean {
-  try {
-    const shown = redact(stored)
-    if (shown.message !== message || shown.code !== code) return false
-    // The server ignores numbers and compares keys, so a guess could hide from `redact` in what those leave out.
-    const withoutNumbers = stored.message.replaceAll(new RegExp(NUMBER, 'g'), '#')
-    const keys = [errorKey(stored), { name: stored.name, message: withoutNumbers }]
-    return stored.message !== message || keys.every((key) => redact(key).message === key.message)
-  } catch {
-    return false
-  }
+  const shown = redact(stored)
+  if (shown.message !== message || shown.code !== code) return false
+  // The server ignores numbers and compares keys, so a guess could hide from `redact` in what those leave out.
+  const withoutNumbers = stored.message.replaceAll(new RegExp(NUMBER, 'g'), '#')
+  const keys = [errorKey(stored), { name: stored.name, message: withoutNumbers }]
+  return stored.message !== message || keys.every((key) => redact(key).message === key.message)
 }
 
 function isIn<T extends string>(list: readonly T[], name: string): name is T {

@@ -4,29 +4,33 @@ import { declarationTexts } from '../published-kind.ts'
 import type { Routes } from '../route.ts'
 import { toQueueLimitsResponse } from './limits-response.ts'
 import { fixedRoute } from '../route.ts'
+import type { Redaction } from '../secrets/redaction.ts'
 
 export const kindsRoutes: Routes = {
   'GET kinds/published': fixedRoute(
     { key: 'published kinds' },
-    async ({ seesPayloads }, { mill }): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
+    async (_call, { mill, redaction }): Promise<Pick<PublishedKindsResponse, 'kinds'>> => ({
       kinds: (await mill.kinds.list()).map((record) => ({
         kind: record.kind,
-        ...toDeclarationResponse(record, seesPayloads),
-        others: record.others.map((other) => toDeclarationResponse(other, seesPayloads)),
+        ...toDeclarationResponse(record, record.kind, redaction),
+        others: record.others.map((other) => toDeclarationResponse(other, record.kind, redaction)),
       })),
     }),
   ),
 }
 
-const PAYLOAD_OPTIONS: ReadonlySet<string> = new Set(['group', 'dedup.key'])
-
 export function toDeclarationResponse(
   declaration: KindDeclaration,
-  seesPayloads: boolean,
+  kind: string,
+  redaction: Redaction,
 ): DeclarationResponse {
   const { computed, limits, outbox, appearedAt, workers } = declaration
+  const shown = (path: string, text: string): string | null => {
+    if (path === 'group') return redaction.name(text, 'group', [kind])
+    return path === 'dedup.key' ? redaction.name(text, 'key', [kind]) : text
+  }
   const options = Object.entries(declarationTexts(declaration)).map(
-    ([path, text]) => [path, seesPayloads || !PAYLOAD_OPTIONS.has(path) ? text : null] as const,
+    ([path, text]) => [path, shown(path, text)] as const,
   )
   return {
     options: Object.fromEntries(options),

@@ -4,18 +4,19 @@ import { decisionFromRequest, cachedRoute, changeRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
 
 export const locksRoutes: Routes = {
-  'GET locks': cachedRoute(['after'], async ({ parameters }, { cache, mill }) => {
+  'GET locks': cachedRoute(['after'], async ({ parameters }, { cache, mill, redaction }) => {
     const after = parameters.string('after')
     const key = JSON.stringify(['locks', after])
     return cache.get({ key }, async (): Promise<Omit<LocksResponse, 'at' | 'refresh'>> => {
       const locks = await mill.locks.list({ after })
-      return {
-        locks: locks.map((lock) => ({
-          ...lock,
-          acquiredAt: lock.acquiredAt.toISOString(),
-          expiresAt: lock.expiresAt.toISOString(),
-        })),
-      }
+      const shown = locks.map((lock) => ({
+        ...lock,
+        name: redaction.name(lock.name, 'lock', []),
+        acquiredAt: lock.acquiredAt.toISOString(),
+        expiresAt: lock.expiresAt.toISOString(),
+      }))
+      // Which locks follow a guess would reveal their names.
+      return { locks: after === undefined ? shown : shown.filter(({ name }) => name !== null) }
     })
   }),
   'POST locks/release': changeRoute(['name', 'token', 'why'], release),

@@ -8,7 +8,7 @@ const MAX_NAMES = 10
 export const namesRoutes: Routes = {
   // Not GET: the text may be a key, and URLs end up in logs.
   'POST names': readRoute(['text'], async ({ parameters }, context): Promise<NamesResponse> => {
-    const { mill } = context
+    const { mill, redaction } = context
     const text = parameters.string('text') ?? ''
     const lower = text.toLowerCase()
     const matching = (
@@ -42,7 +42,7 @@ export const namesRoutes: Routes = {
         ),
         ...matching(
           'lock',
-          locks.map(({ name }) => name),
+          locks.flatMap(({ name }) => redaction.name(name, 'lock', []) ?? []),
         ),
         ...matching(
           'outbox',

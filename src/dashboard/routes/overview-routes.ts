@@ -14,56 +14,51 @@ import { toWaitResponses } from './queue-waits.ts'
 import { cachedRoute } from '../route.ts'
 
 export const overviewRoutes: Routes = {
-  'GET overview': cachedRoute(['byCause'], async ({ parameters, seesPayloads }, context) => {
+  'GET overview': cachedRoute(['byCause'], async ({ parameters }, context) => {
     const byCause = parameters.boolean('byCause')
-    return context.cache.get({ key: `overview ${byCause}` }, () =>
-      readOverview(context, seesPayloads, byCause),
-    )
+    return context.cache.get({ key: `overview ${byCause}` }, () => readOverview(context, byCause))
   }),
-  'GET attention': cachedRoute([], async ({ seesPayloads }, context) => {
-    const { cache, statsCache, redaction, clientContext } = context
+  'GET attention': cachedRoute([], async (_call, context) => {
+    const { cache, statsCache, clientContext } = context
     return cache.get({ key: 'findings' }, async () => {
       const { value, staleSince } = await getOrLast(statsCache.attention, clientContext.clock)
       return {
         ...(staleSince !== undefined && { at: new Date(staleSince) }),
-        findings: toFindingResponses(value, seesPayloads, redaction),
+        findings: await toFindingResponses(value, context),
         isStale: staleSince !== undefined,
       }
     })
   }),
-  'GET doctor': cachedRoute(
-    [],
-    async (
-      { seesPayloads, hidesServer },
-      { cache, mill, statsCache, redaction, settings: { targets } },
-    ) => {
-      if (hidesServer) {
-        return cache.get({ key: 'attention' }, async () => ({
-          findings: toFindingResponses(await statsCache.attention.get(), seesPayloads, redaction),
-          passed: [],
-          skipped: ['the server: you have no access to its checks'],
-        }))
+  'GET doctor': cachedRoute([], async ({ hidesServer }, context) => {
+    const {
+      cache,
+      mill,
+      statsCache,
+      settings: { targets },
+    } = context
+    if (hidesServer) {
+      return cache.get({ key: 'attention' }, async () => ({
+        findings: await toFindingResponses(await statsCache.attention.get(), context),
+        passed: [],
+        skipped: ['the server: you have no access to its checks'],
+      }))
+    }
+    return cache.get({ key: 'doctor', minTtlMs: 30_000 }, async () => {
+      const { findings, ...others } = await mill.health.diagnose({ targets })
+      return {
+        ...others,
+        findings: await toFindingResponses(findings, context),
       }
-      return cache.get({ key: 'doctor', minTtlMs: 30_000 }, async () => {
-        const { findings, ...others } = await mill.health.diagnose({ targets })
-        return {
-          ...others,
-          findings: toFindingResponses(findings, seesPayloads, redaction),
-        }
-      })
-    },
-  ),
+    })
+  }),
 }
 
 const HOUR_MS = 3_600_000
 
 type OverviewData = Omit<OverviewResponse, 'at' | 'refresh'> & { readonly at: Date }
 
-async function readOverview(
-  { mill, statsCache, redaction, clientContext }: RouteContext,
-  seesPayloads: boolean,
-  byCause: boolean,
-): Promise<OverviewData> {
+async function readOverview(context: RouteContext, byCause: boolean): Promise<OverviewData> {
+  const { mill, statsCache, redaction, clientContext } = context
   const stats = await statsCache.stats.get()
   const queues = await mill.queues.list()
   const [rates, failures, attention, kinds] = await Promise.all([
@@ -80,7 +75,7 @@ async function readOverview(
   const knownWaits = await clientContext.readWaits(stats.at)
   return {
     at: stats.at,
-    attention: toFindingResponses(attention, seesPayloads, redaction),
+    attention: await toFindingResponses(attention, context),
     total: toStatsResponse(stats.total),
     workers: stats.workers,
     nextRetryAt: timeOrNull(stats.total.nextRetryAt),

@@ -16,13 +16,14 @@ import { queueLimitsText } from '../limits-text.ts'
 import { ifPermitted } from '../published-kind.ts'
 import { decisionFromRequest, cachedRoute, changeRoute, fixedRoute } from '../route.ts'
 import type { Call, RouteContext, Routes } from '../route.ts'
-import { checkNameFilter } from './decisions-routes.ts'
+import { checkNameFilter, readAuditPage } from './decisions-routes.ts'
 import { groupField, timeOrNull } from './job-response.ts'
 import { readKindStats } from './kind-stats.ts'
 import { readKnownNames } from './known-names.ts'
 import { toLimitStatusResponse } from './limits-response.ts'
 import { toJobRows } from './job-rows.ts'
 import { requireJob } from './job-kind.ts'
+import { queueGroupField } from './visible-group.ts'
 
 const MAX_NEXT_JOBS = 200
 const MAX_DECISIONS = 10
@@ -44,33 +45,28 @@ export const queuesRoutes: Routes = {
       })
     },
   ),
-  'GET queues/backlog': cachedRoute(
-    ['queue'],
-    async ({ parameters, seesPayloads }, { cache, mill }) => {
-      const queue = parameters.required('queue')
-      const key = JSON.stringify(['backlog', queue])
-      return cache.get({ key }, async (): Promise<Pick<BacklogResponse, 'backlog'>> => {
-        const backlog = await mill.queues.backlog(queue)
-        return {
-          backlog: backlog && {
-            due: backlog.due,
-            limit: backlog.limit.type,
-            ...groupField(backlog.limit, seesPayloads),
-            drainsAt: timeOrNull(backlog.drainsAt),
-          },
-        }
-      })
-    },
-  ),
-  'GET queues/decisions': cachedRoute(
-    ['queue'],
-    async ({ parameters, seesPayloads }, { cache, mill }) => {
-      const queue = parameters.required('queue')
-      checkNameFilter(queue, seesPayloads)
-      const key = JSON.stringify(['decisions', queue])
-      return cache.get({ key }, () => readDecisions(mill, queue, seesPayloads))
-    },
-  ),
+  'GET queues/backlog': cachedRoute(['queue'], async ({ parameters }, context) => {
+    const { cache, mill } = context
+    const queue = parameters.required('queue')
+    const key = JSON.stringify(['backlog', queue])
+    return cache.get({ key }, async (): Promise<Pick<BacklogResponse, 'backlog'>> => {
+      const backlog = await mill.queues.backlog(queue)
+      return {
+        backlog: backlog && {
+          due: backlog.due,
+          limit: backlog.limit.type,
+          ...(await queueGroupField(backlog.limit, queue, context)),
+          drainsAt: timeOrNull(backlog.drainsAt),
+        },
+      }
+    })
+  }),
+  'GET queues/decisions': cachedRoute(['queue'], async ({ parameters }, context) => {
+    const queue = parameters.required('queue')
+    await checkNameFilter(queue, context)
+    const key = JSON.stringify(['decisions', queue])
+    return context.cache.get({ key }, () => readDecisions(queue, context))
+  }),
   'GET queues/exists': cachedRoute(['queue'], async ({ parameters }, context) => {
     const queue = parameters.required('queue')
     const key = JSON.stringify(['exists', queue])
@@ -184,22 +180,21 @@ async function groupDecision(call: Call, mill: Mill): Promise<GroupDecisionOptio
 }
 
 async function readDecisions(
-  mill: Mill,
   queue: string,
-  seesPayloads: boolean,
+  context: RouteContext,
 ): Promise<Omit<DecisionsResponse, 'at' | 'refresh'>> {
-  const { items } = await mill.decisions.list({ name: queue, limit: MAX_DECISIONS }).page()
+  const { items } = await readAuditPage({ name: queue, limit: MAX_DECISIONS }, context)
   return {
     // A schedule, lock or outbox may have the same name.
     decisions: items.flatMap(({ at, what, detail, before, after, by, why, ...decision }) =>
       what === 'pause-queue' || what === 'resume-queue' || what === 'set-queue'
         ? {
-            at: at.toISOString(),
+            at,
             what,
             ...(detail && { detail }),
             ...(decision.isDeclared && { isDeclared: true }),
             ...(before && after && { before, after }),
-            ...groupField(decision, seesPayloads),
+            ...(decision.group !== undefined && { group: decision.group }),
             by,
             why,
           }

@@ -20,6 +20,7 @@ import { signalRoutes } from './signal-routes.ts'
 import { enqueueRoutes } from './enqueue-routes.ts'
 import { allQueuesRoutes } from './all-queues-routes.ts'
 import { decisionsRoutes } from './decisions-routes.ts'
+import { copyRoutes } from './copy-routes.ts'
 
 const ALL: Routes = {
   ...sessionRoutes,
@@ -27,6 +28,7 @@ const ALL: Routes = {
   ...chartsRoutes,
   ...jobsRoutes,
   ...jobChangeRoutes,
+  ...copyRoutes,
   ...jobRoutes,
   ...workflowRoutes,
   ...signalRoutes,

@@ -10,7 +10,6 @@ import {
 } from '../route.ts'
 import type { RouteContext, Routes, Call } from '../route.ts'
 import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
-import type { Visibility } from './job-response.ts'
 import { InvalidNameError, UnknownScheduleError } from '../../index.ts'
 import { hasLiveWorker } from './known-names.ts'
 import { changedMeanwhile, pauseText } from './queues-routes.ts'
@@ -19,6 +18,7 @@ import type {
   RemoveScheduleResponse,
   RunScheduleResponse,
 } from '../api-types/actions.ts'
+import type { Redaction } from '../secrets/redaction.ts'
 
 /** The largest page. A longer list has only the next time of each schedule, and no last job. */
 const MAX_DETAILED = 100
@@ -26,16 +26,18 @@ const PAUSE_FIELDS = ['name', 'why', 'seen']
 
 export const schedulesRoutes: Routes = {
   'GET schedules': cachedRoute(['name', 'text', 'limit', 'cursor'], async (call, context) => {
-    const { parameters, seesPayloads } = call
+    const { parameters } = call
     const [name, text, cursor] = ['name', 'text', 'cursor'].map((key) => parameters.string(key))
     const search = { text, cursor, limit: parameters.integer('limit', MAX_DETAILED, 1) }
     const key = JSON.stringify(['schedules', name, search])
-    const visibility = { seesPayloads, redaction: context.redaction }
     return context.cache.get(
       { key },
       async (): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> => {
         const { items, ...paging } = await readSchedules(context.mill, name, search)
-        return { schedules: items.map((each) => toScheduleResponse(each, visibility)), ...paging }
+        return {
+          schedules: items.map((each) => toScheduleResponse(each, context.redaction)),
+          ...paging,
+        }
       },
     )
   }),
@@ -122,14 +124,14 @@ function noneIfInvalid(error: unknown): readonly never[] {
   throw error
 }
 
-function toScheduleResponse(schedule: ScheduleOverview, visibility: Visibility): ScheduleResponse {
+function toScheduleResponse(schedule: ScheduleOverview, redaction: Redaction): ScheduleResponse {
   const { name, kind, queue, cron, everyMs, timezone, catchUp, overlap, paused, lastJob } = schedule
   const next = paused ? [] : schedule.next
   return {
     name,
     kind,
     queue,
-    ...groupField(schedule, visibility.seesPayloads),
+    ...groupField(schedule, redaction),
     cron,
     everyMs,
     timezone,
@@ -146,6 +148,6 @@ function toScheduleResponse(schedule: ScheduleOverview, visibility: Visibility):
     catchUp: typeof catchUp === 'string' ? catchUp : `all, at most ${catchUp.all}`,
     next: next.map((time) => time.toISOString()),
     lastFireAt: timeOrNull(schedule.lastFireAt),
-    lastJob: lastJob === null ? null : toJobResponse(lastJob, visibility),
+    lastJob: lastJob === null ? null : toJobResponse(lastJob, redaction),
   }
 }

@@ -7,6 +7,7 @@ import type { Call, RouteContext, Routes } from '../route.ts'
 import { CHANGE_FIELDS, changeSelectedJobs, inStates } from './job-selection.ts'
 import { readSteps } from './step-response.ts'
 import { kindOf } from './job-kind.ts'
+import { sendableSignals } from '../sendable-signals.ts'
 
 const SIGNAL_FIELDS = ['name', 'data', 'signalId']
 const SEND_PAGE_SIZE = 1_000
@@ -89,9 +90,7 @@ async function awaitedSignals(
   const names = new Set<string>()
   for (const { id, kind } of suspended.slice(0, MAX_SAMPLED_JOBS)) {
     const { items } = await readSteps({ ...call, id }, context, { kind })
-    const open = items.filter(({ outcome }) => outcome === 'waiting')
-    for (const name of open.flatMap(({ signal, signals }) => signals ?? signal ?? []))
-      names.add(name)
+    for (const name of sendableSignals(items)) names.add(name)
   }
   return [...names]
 }

@@ -1,9 +1,8 @@
 import { JsonText } from '../../index.ts'
 import type { CallCounts, JobStep, ListOptions, Mill } from '../../index.ts'
 import type { DocumentResponse, StepResponse } from '../api-types/jobs.ts'
-import type { PageResponse } from '../api-types/values.ts'
+import type { PageResponse, Redacted } from '../api-types/values.ts'
 import type { RouteContext, Call } from '../route.ts'
-import { errorWithStack } from './entry-response.ts'
 import type { EntryContext } from './entry-response.ts'
 import { timeOrNull } from './job-response.ts'
 
@@ -49,12 +48,13 @@ async function completedChildren(
 }
 
 interface StepContext extends EntryContext {
+  readonly seesPayloads: boolean
   readonly isFull: boolean
 }
 
 function toStepResponse(step: JobStep, context: StepContext): StepResponse {
   const { entry, type, outcome, child, children } = step
-  const redacted = (text: string): string =>
+  const redacted = (text: string): Redacted =>
     context.redaction.text(text, { kind: context.kind, part: 'step' })
   const name = redacted(step.name)
   const signals = step.signals?.map(redacted)
@@ -67,11 +67,12 @@ function toStepResponse(step: JobStep, context: StepContext): StepResponse {
     outcome,
     ...(step.failures !== undefined && { failures: step.failures }),
     ...(signals !== undefined && { signals }),
+    ...(signals?.some((each, at) => each !== step.signals?.[at]) && { hasHiddenSignals: true }),
     failedAttempts: step.failedAttempts?.map(({ attempt, startedAt, finishedAt, error }) => ({
       attempt,
       startedAt: timeOrNull(startedAt),
       finishedAt: finishedAt.toISOString(),
-      error: errorWithStack(error, context),
+      error: context.redaction.runError(error, context.kind),
     })),
     startedAt: step.startedAt.toISOString(),
     finishedAt: timeOrNull(step.finishedAt),
@@ -81,7 +82,7 @@ function toStepResponse(step: JobStep, context: StepContext): StepResponse {
         ? name
         : null,
     value: isOwn && context.seesPayloads ? valueOf(step, context) : null,
-    error: isOwn ? errorWithStack(step.error, context) : null,
+    error: isOwn ? context.redaction.runError(step.error, context.kind) : null,
     child,
     children: children === null ? null : { ...children, ended: countsOf(step) },
   }

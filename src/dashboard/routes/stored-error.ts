@@ -2,7 +2,6 @@ import { InvalidOptionError } from '../../errors.ts'
 import { errorKey } from '../../index.ts'
 import type { ErrorKey, FailureGroup, Mill, RecordedError } from '../../index.ts'
 import type { RouteContext } from '../route.ts'
-import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { HIDDEN } from '../../core/secrets/secret-names.ts'
 
 /** An error as a viewer saw it, with secrets redacted. */
@@ -30,8 +29,8 @@ export async function findStoredError(
   context: RouteContext,
 ): Promise<ErrorKey> {
   const { group, kind, ...given } = redacted
-  const { mill, redaction, settings } = context
-  if (settings.redact === hideSecrets && !`${given.message} ${given.code}`.includes(HIDDEN)) {
+  const { mill, redaction } = context
+  if (redaction.isDefault && !`${given.message} ${given.code}`.includes(HIDDEN)) {
     return given
   }
   const isExact = given.exact === true

@@ -2,7 +2,7 @@ import { cappedCount, MAX_WAITING_EVENTS } from '../../core/counts.ts'
 import { defineStream, typed } from '../../index.ts'
 import type { Finding, Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
 import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/streams.ts'
-import type { RouteContext, Call, Routes } from '../route.ts'
+import type { RouteContext, Routes } from '../route.ts'
 import { cachedRoute, fixedRoute } from '../route.ts'
 
 const MAX_EVENTS = 200
@@ -23,7 +23,7 @@ export const streamsRoutes: Routes = {
     const after = call.parameters.integer('after', Number.MAX_SAFE_INTEGER)
     const limit = call.parameters.integer('limit', MAX_EVENTS) ?? 50
     const key = JSON.stringify(['events', stream.name, after, limit])
-    return context.cache.get({ key }, () => readEvents(call, context, { stream, after, limit }))
+    return context.cache.get({ key }, () => readEvents(context, { stream, after, limit }))
   }),
 }
 
@@ -34,7 +34,6 @@ interface EventsQuery {
 }
 
 async function readEvents(
-  { seesPayloads }: Call,
   { mill, redaction }: RouteContext,
   { stream, after, limit }: EventsQuery,
 ): Promise<Omit<EventsResponse, 'at' | 'refresh'>> {
@@ -45,7 +44,7 @@ async function readEvents(
     events: events.map(({ offset, publishedAt, data }) => ({
       offset,
       publishedAt: publishedAt.toISOString(),
-      data: seesPayloads ? redaction.document(data, { kind: stream.name, part: 'input' }) : null,
+      data: redaction.document(data, { kind: stream.name, part: 'input' }),
     })),
   }
 }

@@ -2,14 +2,14 @@ import type { WorkerRecord } from '../../index.ts'
 import type { WorkerResponse } from '../api-types/queues.ts'
 import type { Routes } from '../route.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
-import type { Visibility } from './job-response.ts'
 import { filterWorkers, WORKER_STATUSES } from '../worker-filter.ts'
 import { cachedRoute } from '../route.ts'
+import type { Redaction } from '../secrets/redaction.ts'
 
 export const workersRoutes: Routes = {
   'GET workers': cachedRoute(
     ['text', 'queue', 'kind', 'status'],
-    async ({ parameters, seesPayloads }, { cache, statsCache, redaction }) => {
+    async ({ parameters }, { cache, statsCache, redaction }) => {
       const filter = {
         text: parameters.string('text'),
         queue: parameters.string('queue'),
@@ -20,7 +20,7 @@ export const workersRoutes: Routes = {
         const workers = await statsCache.workers.get()
         return {
           workers: filterWorkers(
-            workers.map((each) => toWorkerResponse(each, { seesPayloads, redaction })),
+            workers.map((each) => toWorkerResponse(each, redaction)),
             filter,
           ),
         }
@@ -29,7 +29,7 @@ export const workersRoutes: Routes = {
   ),
 }
 
-function toWorkerResponse(worker: WorkerRecord, visibility: Visibility): WorkerResponse {
+function toWorkerResponse(worker: WorkerRecord, redaction: Redaction): WorkerResponse {
   const { id, startedAt, seenAt, isAlive, concurrency, busy, queues, kinds, running } = worker
   const { lastStall } = worker
   return {
@@ -45,7 +45,7 @@ function toWorkerResponse(worker: WorkerRecord, visibility: Visibility): WorkerR
     kinds,
     ...(lastStall && { lastStall: { ...lastStall, at: lastStall.at.toISOString() } }),
     running: running.map((job) => ({
-      ...toJobResponse(job, visibility),
+      ...toJobResponse(job, redaction),
       leaseEndsAt: job.leaseEndsAt.toISOString(),
       cancelRequestedAt: timeOrNull(job.cancelRequestedAt),
     })),

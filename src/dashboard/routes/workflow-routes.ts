@@ -45,7 +45,7 @@ export const workflowRoutes: Routes = {
 const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(
-  { id: parent, seesPayloads, parameters }: Call,
+  { id: parent, parameters }: Call,
   { mill, redaction }: RouteContext,
 ): Promise<Omit<ChildrenResponse, keyof PolledResponse>> {
   const page = await mill.jobs.list({ parent }, { ...SEARCH, limit: MAX_CHILDREN }).page()
@@ -59,7 +59,7 @@ async function readChildren(
   const items = []
   for (const job of jobs) {
     items.push({
-      ...toJobResponse(job, { seesPayloads, redaction }),
+      ...toJobResponse(job, redaction),
       hasChildren: await hasChildren(mill, job),
     })
   }

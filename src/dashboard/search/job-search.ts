@@ -6,36 +6,37 @@ import type { InputSearch } from './match-input.ts'
 import type { Search } from './parse-search.ts'
 import { lowerAscii, prefilterOf } from './prefilter.ts'
 import { visibleText } from './visible-text.ts'
-import { visibleKey } from './visible-key.ts'
 
 /** The conditions that must see a job as its viewer does. */
 export interface Conditions {
   readonly search: InputSearch | undefined
   /** The filter `text`. */
   readonly text: string | undefined
-  readonly acceptsKind: ((kind: string) => boolean) | undefined
+  /** Whether there is a filter `dedupKey`. */
+  readonly hasKey: boolean
+  readonly kindChecks: readonly ((kind: string) => boolean)[]
 }
 
 /** Undefined if there is no condition. */
 export function createJobSearch(
-  { search, text, acceptsKind }: Conditions,
+  { search, text, hasKey, kindChecks }: Conditions,
   redaction: Redaction,
 ): JobSearch | undefined {
-  const readsInput = (search ?? text) !== undefined
-  if (!readsInput && acceptsKind === undefined) return undefined
+  const readsInput = hasKey || (search ?? text) !== undefined
+  if (!readsInput && kindChecks.length === 0) return undefined
   const prefilter: Prefilter = search === undefined ? {} : prefilterOf(search)
   const folded = (key: string): string => (prefilter.ignoresCase === true ? lowerAscii(key) : key)
   const orKey = folded(search?.type === 'text' ? search.substring : (search?.text ?? ''))
 
   function accepts(job: Candidate): boolean {
-    if (acceptsKind?.(job.kind) === false) return false
+    if (!kindChecks.every((check) => check(job.kind))) return false
     if (!readsInput) return true
     const seen = seenOf(job, redaction)
-    if (seen === null) return false
+    if (hasKey && !seen.isKeyVisible()) return false
     if (text !== undefined && !seen.input.includes(text)) return false
     if (search === undefined) return true
-    const hasKey = job.dedupKey !== null && folded(job.dedupKey) === orKey
-    return (hasKey && seen.isKeyVisible()) || matchesInput(search, seen.input)
+    const isKey = job.dedupKey !== null && folded(job.dedupKey) === orKey
+    return (isKey && seen.isKeyVisible()) || matchesInput(search, seen.input)
   }
 
   if (text !== undefined) return { accepts, prefilter: { substring: text } }
@@ -49,16 +50,11 @@ interface Seen {
   readonly input: string
 }
 
-function seenOf({ kind, dedupKey, input }: Candidate, redaction: Redaction): Seen | null {
-  try {
-    const redacted = redaction.json(input, { kind, part: 'input' })
-    return {
-      isKeyVisible: () => visibleKey(dedupKey, input, redacted) === dedupKey,
-      input: visibleText(input, redacted),
-    }
-  } catch {
-    // An error of `redact` would show that this job has passed the prefilter.
-    return null
+function seenOf({ kind, dedupKey, input }: Candidate, redaction: Redaction): Seen {
+  const shown = redaction.json(input, { kind, part: 'input' })
+  return {
+    isKeyVisible: () => redaction.key(dedupKey, kind, { stored: input, shown }) === dedupKey,
+    input: visibleText(input, shown),
   }
 }
 

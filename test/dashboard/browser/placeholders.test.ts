@@ -5,7 +5,7 @@ import { useBrowser } from './fixture.ts'
 const { show } = useBrowser()
 const publish = defineJob('publish', { input: typed<unknown>() })
 
-test('only a redacted value is marked as hidden, and only it stops a copy', async () => {
+test('only a redacted value is marked as hidden, and a copy keeps its stored value', async () => {
   const { mill, page, go } = await show()
   const { id } = await mill.enqueue(publish, { state: 'hidden', token: 't0p' })
   await go(`/jobs/${id}`)
@@ -15,11 +15,14 @@ test('only a redacted value is marked as hidden, and only it stops a copy', asyn
   await page.getByRole('button', { name: 'Enqueue a copy' }).click()
   const dialog = page.getByRole('dialog')
   const enqueue = dialog.getByRole('button', { name: 'Enqueue', exact: true })
-  await dialog.getByLabel('Input').fill('{ "state": "hidden", "token": "hidden", "n": 1 }')
-  await expect.poll(() => enqueue.isDisabled()).toBe(true)
-  await dialog.getByLabel('Input').fill('{ "state": "hidden", "token": "new" }')
+  await dialog.getByLabel('Input').fill('{ "state": "hidden", "secret": "hidden" }')
   await enqueue.click()
-  await expect.poll(async () => (await mill.jobs.count({ kind: publish })).value).toBe(2)
+  await dialog.getByText('your edit may contain its mask').waitFor()
+  await dialog.getByLabel('Input').fill('{ "state": "hidden", "token": "hidden", "n": 1 }')
+  await enqueue.click()
+  await expect
+    .poll(async () => (await mill.jobs.list({ kind: publish }).page()).items)
+    .toMatchObject([{ input: { state: 'hidden', token: 't0p', n: 1 } }, { id }])
 })
 
 test('a viewer reads the code and status of an error, and why it has no message', async () => {

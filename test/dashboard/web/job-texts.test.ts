@@ -10,6 +10,7 @@ import { stripOf } from '../../../src/dashboard/web/pages/job/strip-marks.ts'
 import { stepText } from '../../../src/dashboard/web/pages/job/step-text.ts'
 import { createAxis } from '../../../src/dashboard/web/pages/job/timeline-axis.ts'
 import { timelineRows } from '../../../src/dashboard/web/pages/job/timeline-rows.ts'
+import { rewrite } from '../../../src/dashboard/secrets/redaction.ts'
 
 const NOW = Date.parse('2026-12-20T14:28:04.000Z')
 const at = (seconds: number): string => new Date(NOW + seconds * 1_000).toISOString()
@@ -150,9 +151,10 @@ test.each([
   )
 })
 
+const STOCK = rewrite([], () => 'stock')
 const STEP: StepResponse = {
   entry: 1,
-  name: 'stock',
+  name: STOCK,
   type: 'step',
   outcome: 'waiting',
   startedAt: at(-40),
@@ -172,9 +174,7 @@ function interruptedTimeline(step: StepResponse, isRunning: boolean) {
     { ...ENTRY, run: 2, outcome: 'stale-recovered', startedAt: at(-27), at: at(-16) },
     { ...ENTRY, run: 1, outcome: 'released', startedAt: at(-41), at: at(-28) },
   ]
-  const runningSteps = isRunning
-    ? [{ name: 'stock', entry: 1, attempt: 2, startedAt: at(-15) }]
-    : []
+  const runningSteps = isRunning ? [{ name: STOCK, entry: 1, attempt: 2, startedAt: at(-15) }] : []
   const explain = { summary: '', reasons: [], runningSteps }
   const journal = { items, next: null, looked: null }
   const rows = timelineRows({ job: JOB, explain, journal, steps: [step], children: [] }, NOW)

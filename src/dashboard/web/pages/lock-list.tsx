@@ -48,9 +48,12 @@ export function LocksPage({ route }: PageProps): VNode {
           ]}
         >
           {locks.map((lock) => (
-            <tr key={lock.name} class={route.hidden.name === lock.name ? 'opened' : ''}>
+            <tr
+              key={lock.name ?? `${lock.owner} ${lock.token}`}
+              class={route.hidden.name === lock.name ? 'opened' : ''}
+            >
               <td class="k">
-                <Name>{lock.name}</Name>
+                {lock.name === null ? <span class="dim">hidden</span> : <Name>{lock.name}</Name>}
               </td>
               <td class="owner">
                 <Name>{lock.owner}</Name>
@@ -64,13 +67,7 @@ export function LocksPage({ route }: PageProps): VNode {
               <CountCell class="n waits" of={lock.waiting} />
               {mayOperate ? (
                 <td class="act">
-                  <button
-                    type="button"
-                    data-row=""
-                    onClick={() => showDialog((close) => <Release {...{ lock, close }} />)}
-                  >
-                    Release
-                  </button>
+                  <ReleaseButton lock={lock} />
                 </td>
               ) : null}
             </tr>
@@ -84,8 +81,22 @@ export function LocksPage({ route }: PageProps): VNode {
   )
 }
 
+type NamedLock = LockResponse & { readonly name: string }
+
+/** Nobody should release a lock without knowing which one it is. */
+function ReleaseButton({ lock }: { lock: LockResponse }): VNode | null {
+  const { name } = lock
+  if (name === null) return null
+  const open = (): void => showDialog((close) => <Release lock={{ ...lock, name }} close={close} />)
+  return (
+    <button type="button" data-row="" onClick={open}>
+      Release
+    </button>
+  )
+}
+
 /** This cannot be undone, so it needs a confirmation. */
-function Release({ lock, close }: { lock: LockResponse; close: () => void }): VNode {
+function Release({ lock, close }: { lock: NamedLock; close: () => void }): VNode {
   const { name } = lock
   const [{ owner, token }, watch] = useSeen<Pick<LockResponse, 'owner' | 'token'>>(lock)
   const [why, setWhy] = useState('')

@@ -1,7 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { JobDetailsResponse } from '../../../api-types/jobs.ts'
-import { keepsPlaceholder } from '../../../secrets/placeholders.ts'
 import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
 import { enqueueOnce } from '../../store/mutate-once.ts'
@@ -19,7 +18,7 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
   const [group, setGroup] = useState('')
   const haltsKey = job.state === 'dead' && job.messageOrder === 'blocking'
   const [isInPlace, setInPlace] = useState(haltsKey)
-  const error = input === initialInput ? null : validateInput(input, job)
+  const error = input === initialInput ? null : validateJson(input)
   const send = async (): Promise<void> => {
     // If the input is unchanged, the server copies the stored one, including what this page does not show.
     const body = {
@@ -48,8 +47,8 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
     >
       <p class="dim">
         It has the options of this job, is due now, and takes its turn among the jobs of its dedup
-        key. By default, a copy of an outbox message waits behind the messages of its key. Unless
-        you change the input, it is copied as it is stored.
+        key. By default, a copy of an outbox message waits behind the messages of its key. Fields
+        that you do not change keep their stored values, also hidden ones.
       </p>
       <p>
         A copy is a new job with new idempotency keys. It repeats all the work, including completed
@@ -76,10 +75,4 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       <ReasonField value={why} set={setWhy} />
     </FormDialog>
   )
-}
-
-function validateInput(text: string, { input }: JobDetailsResponse): string | null {
-  const invalid = validateJson(text)
-  if (invalid !== null || input === null) return invalid
-  return keepsPlaceholder(input, text) ? 'Replace "hidden" with the real value.' : null
 }

@@ -6,6 +6,7 @@ import { FormDialog } from '../../components/dialog.tsx'
 import { JsonEditor, validateOptionalJson } from '../../components/json-editor.tsx'
 import { mutateOnce } from '../../store/mutate-once.ts'
 import { filledFields, ReasonField, TextField } from '../../components/fields.tsx'
+import { sendableSignals } from '../../../sendable-signals.ts'
 
 interface SignalProps {
   readonly job: JobResponse
@@ -14,7 +15,7 @@ interface SignalProps {
 
 /** It is the main action while the workflow waits for a signal. */
 export function SignalButton({ job, steps }: SignalProps): VNode {
-  const isAwaited = job.waiting === 'suspended' && awaitedSignals(steps).length > 0
+  const isAwaited = job.waiting === 'suspended' && sendableSignals(steps).length > 0
   return (
     <button
       type="button"
@@ -27,13 +28,8 @@ export function SignalButton({ job, steps }: SignalProps): VNode {
   )
 }
 
-function awaitedSignals(steps: readonly StepResponse[]): readonly string[] {
-  const open = steps.filter(({ outcome }) => outcome === 'waiting')
-  return [...new Set(open.flatMap(({ signal, signals }) => signals ?? signal ?? []))]
-}
-
 function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }): VNode {
-  const awaited = awaitedSignals(steps)
+  const awaited = sendableSignals(steps)
   // Between `approved` and `rejected` the viewer must choose.
   const [typedName, setName] = useState(awaited.length === 1 ? (awaited[0] ?? '') : '')
   const name = awaited.includes(typedName) ? typedName : typedName.trim()

@@ -1,0 +1,37 @@
+import { joinActivity } from '../../metrics/kind-activity.ts'
+import type { Redacted } from '../api-types/values.ts'
+import type { RouteContext } from '../route.ts'
+
+/** The name of a group where no job is at hand. Null if the viewer may not see it, or if `redact` hides it for a kind of its queue. */
+export async function visibleGroup(
+  group: string,
+  queue: string | undefined,
+  context: RouteContext,
+): Promise<Redacted | null> {
+  const { redaction } = context
+  return redaction.name(group, 'group', redaction.isDefault ? [] : await kindsOf(queue, context))
+}
+
+/** The field `group` of a response about a queue. */
+export async function queueGroupField(
+  { group }: { readonly group?: string | undefined },
+  queue: string,
+  context: RouteContext,
+): Promise<{ readonly group?: Redacted | null }> {
+  return group === undefined ? {} : { group: await visibleGroup(group, queue, context) }
+}
+
+/** The kinds that have or lately had jobs in a queue, or that declare it. Without a queue, those of all. */
+async function kindsOf(
+  queue: string | undefined,
+  { statsCache }: RouteContext,
+): Promise<readonly string[]> {
+  const active = joinActivity(await statsCache.stats.get(), await statsCache.rates.get())
+  const declared = (await statsCache.kinds.get()).map(({ kind, options, computed }) => ({
+    kind,
+    queue: computed.includes('queue') ? queue : (options.queue ?? 'default'),
+  }))
+  const all = [...active.map(({ stats }) => stats), ...declared]
+  const own = all.filter((each) => queue === undefined || each.queue === queue)
+  return [...new Set(own.map(({ kind }) => kind))]
+}
