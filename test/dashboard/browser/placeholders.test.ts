@@ -37,3 +37,13 @@ test('a viewer reads the code and status of an error, and why it has no message'
     'status 404 code NO_USER Error: message hidden, as it may quote payloads',
   )
 })
+
+test("a viewer's search for an email says why it is not possible, and is not retried", async () => {
+  const { page, go } = await show({ access: () => 'view' })
+  await go('/')
+  await page.getByRole('combobox').first().fill('ada@example.org')
+  await page.keyboard.press('Enter')
+  const banner = page.getByRole('alert')
+  await banner.getByText('You may not search in inputs and keys.').waitFor()
+  expect(await banner.innerText()).not.toContain('Trying again')
+})

@@ -1,5 +1,5 @@
-/** Why a request failed. The first two have their own views; `failed` is shown with its message. */
-export type ApiErrorKind = 'signed-out' | 'no-access' | 'failed'
+/** Why a request failed. The first two have their own views; the others are shown with their message, and only `failed` is retried. */
+export type ApiErrorKind = 'signed-out' | 'no-access' | 'rejected' | 'failed'
 
 export class ApiError extends Error {
   override readonly name = 'ApiError'

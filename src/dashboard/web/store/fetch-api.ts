@@ -102,5 +102,6 @@ function toApiError(status: number, json: unknown): ApiError {
   if (code === 'NO_ACCESS') return new ApiError('no-access', code, 'no access')
   if (code === 'DATABASE') return new ApiError('failed', code, 'the database is not responding')
   const message = error?.message ?? `the server responded with ${status}`
+  if (code === 'NO_PAYLOADS') return new ApiError('rejected', code, message)
   return Object.assign(new ApiError('failed', code, message), { current: error?.current })
 }
