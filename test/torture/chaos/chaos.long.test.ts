@@ -16,7 +16,8 @@ test('when processes, networks and the server fail for a short time, no job is l
   expect(
     recoveriesOf(report.faults, report.facts).some(({ overlapping }) => overlapping.count > 0),
   ).toBe(true)
-  expect(report.jobs.length).toBeGreaterThan(100)
+  // Only so that the checks have something to check: the number depends on the speed of the machine.
+  expect(report.jobs.length).toBeGreaterThan(20)
 })
 
 test('without faults the checks find nothing, though producers end in the middle of their work', async () => {
