@@ -26,8 +26,12 @@ export interface DashboardOptions<Context> {
    * import { dashboard } from 'millrace/dashboard'
    *
    * dashboard<{ user?: { name: string; isAdmin: boolean } }>(mill, {
-   *   access: (_request, { user }) =>
-   *     user === undefined ? 'none' : { level: user.isAdmin ? 'operate' : 'view', by: user.name },
+   *   access(request, { user }) {
+   *     if (user) return { level: user.isAdmin ? 'operate' : 'view', by: user.name }
+   *     const { pathname, search } = new URL(request.url)
+   *     const location = `/login?next=${encodeURIComponent(pathname + search)}`
+   *     return new Response(null, { status: 302, headers: { location } })
+   *   },
    * })
    * ```
    */
