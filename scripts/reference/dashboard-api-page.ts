@@ -31,6 +31,7 @@ const FILES: readonly (readonly [name: string, title: string])[] = [
   ['overview', 'Session, overview, failures, doctor'],
   ['charts', 'Charts'],
   ['jobs', 'Jobs'],
+  ['job-list', 'Lists of jobs'],
   ['queues', 'Queues and workers'],
   ['schedules', 'Schedules'],
   ['streams', 'Streams'],
@@ -126,11 +127,11 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   [
     'GET jobs',
     [
-      '`JobsResponse`',
+      '`JobListResponse`',
       'Lists jobs. Parameters: the fields of `JobsQuery`. A list of only dead jobs is ordered by time of death',
     ],
   ],
-  ['POST jobs/query', ['`JobsResponse`', 'The same, with `JobsQuery` as the body']],
+  ['POST jobs/query', ['`JobListResponse`', 'The same, with `JobsQuery` as the body']],
   [
     'GET jobs/<id>',
     [
@@ -233,6 +234,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
       'All schedules, or the one with `name`. If there are more than 100, each has only its next fire time. `limit` (up to 100), `cursor` or `text` (part of a name or kind) selects a page instead',
     ],
   ],
+  ['POST schedules/query', ['`SchedulesResponse`', 'The same, with the parameters in the body']],
   ['POST schedules/pause', ['`PauseScheduleResponse`', 'Body: `NameRequest`']],
   ['POST schedules/resume', ['`PauseScheduleResponse`', 'Body: `NameRequest`']],
   [

@@ -196,6 +196,7 @@ test('every dashboard route works with the documented grants', async () => {
     'queues/resume-all': {},
     'queues/limit': { ...queue, limits: { concurrency: 5 } },
     'queues/defaults': { ...queue, defaults: { priority: 3 } },
+    'schedules/query': { text: 'web' },
     'schedules/pause': name,
     'schedules/resume': name,
     'schedules/run': name,

@@ -37,6 +37,9 @@ test('the drain time and the note about a limit leave out a paused group', async
   const board = boardOf(t.mill)
   const overview: OverviewResponse = JSON.parse((await board.get('api/overview')).text)
   expect(overview.queues).toMatchObject([{ drainTime: { ms: 5 * MINUTE_MS, exact: true } }])
+  expect((await board.get('api/queues/backlog?queue=sync')).json).toMatchObject({
+    backlog: { due: 25, drainsAt: new Date(NOON + 5 * MINUTE_MS).toISOString() },
+  })
   expect(overview.notes).toMatchObject([
     { state: 'group-paused' },
     { state: 'limit', kinds: [{ kind: 'sync', jobs: { value: 25, exact: true } }] },

@@ -118,7 +118,7 @@ function namespaceOf({ schema, prefix }: Config): Pick<Config, 'schema' | 'prefi
 
 function notLabelledText({ jobs, schedules }: Work): string {
   return (
-    `not labelled: ${jobs} jobs and ${schedules} schedules of another environment would run. ` +
+    `not labelled: ${jobs} ${jobs === 1 ? 'job' : 'jobs'} and ${schedules} ${schedules === 1 ? 'schedule' : 'schedules'} of another environment would run. ` +
     'Add --cancel-work to cancel them first, or --keep-work to let them run.'
   )
 }

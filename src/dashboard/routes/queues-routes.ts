@@ -1,6 +1,7 @@
 import type { QueueChange } from '../../core/contracts/queue-changes.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { GroupDecisionOptions, Mill, QueueRecord } from '../../index.ts'
+import { readBacklog } from '../../metrics/drain-times.ts'
 import type {
   BacklogResponse,
   DecisionsResponse,
@@ -46,11 +47,11 @@ export const queuesRoutes: Routes = {
     },
   ),
   'GET queues/backlog': cachedRoute(['queue'], async ({ parameters }, context) => {
-    const { cache, mill } = context
+    const { cache, statsCache, mill } = context
     const queue = parameters.required('queue')
     const key = JSON.stringify(['backlog', queue])
     return cache.get({ key }, async (): Promise<Pick<BacklogResponse, 'backlog'>> => {
-      const backlog = await mill.queues.backlog(queue)
+      const backlog = await readBacklog(mill, queue, await statsCache.stats.get())
       return {
         backlog: backlog && {
           due: backlog.due,

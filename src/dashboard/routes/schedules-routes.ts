@@ -24,23 +24,27 @@ import type { Redaction } from '../secrets/redaction.ts'
 const MAX_DETAILED = 100
 const PAUSE_FIELDS = ['name', 'why', 'seen']
 
+const listRoute = cachedRoute(['name', 'text', 'limit', 'cursor'], async (call, context) => {
+  const { parameters } = call
+  const [name, text, cursor] = ['name', 'text', 'cursor'].map((key) => parameters.string(key))
+  const search = { text, cursor, limit: parameters.integer('limit', MAX_DETAILED, 1) }
+  const key = JSON.stringify(['schedules', name, search])
+  return context.cache.get(
+    { key },
+    async (): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> => {
+      const { items, ...paging } = await readSchedules(context.mill, name, search)
+      return {
+        schedules: items.map((each) => toScheduleResponse(each, context.redaction)),
+        ...paging,
+      }
+    },
+  )
+})
+
 export const schedulesRoutes: Routes = {
-  'GET schedules': cachedRoute(['name', 'text', 'limit', 'cursor'], async (call, context) => {
-    const { parameters } = call
-    const [name, text, cursor] = ['name', 'text', 'cursor'].map((key) => parameters.string(key))
-    const search = { text, cursor, limit: parameters.integer('limit', MAX_DETAILED, 1) }
-    const key = JSON.stringify(['schedules', name, search])
-    return context.cache.get(
-      { key },
-      async (): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> => {
-        const { items, ...paging } = await readSchedules(context.mill, name, search)
-        return {
-          schedules: items.map((each) => toScheduleResponse(each, context.redaction)),
-          ...paging,
-        }
-      },
-    )
-  }),
+  'GET schedules': listRoute,
+  // The page keeps search text and cursors out of URLs.
+  'POST schedules/query': listRoute,
   'POST schedules/pause': changeRoute(PAUSE_FIELDS, (call, context) =>
     setPause(call, context, true),
   ),

@@ -13,6 +13,8 @@ test('a schedule beyond the first page is reached by paging, searching and its l
         await mill.schedule(`user/${user}`, { every: '1d', kind: digest })
     },
   })
+  const urls: string[] = []
+  page.on('request', (request) => urls.push(request.url()))
   const rows = page.getByRole('button', { name: /^user\// })
   const search = async (text: string): Promise<void> => {
     await page.getByLabel('Name or kind').fill(text)
@@ -28,6 +30,7 @@ test('a schedule beyond the first page is reached by paging, searching and its l
   await search('203')
   await expect.poll(() => rows.allTextContents()).toEqual(['user/203'])
   expect(new URL(page.url()).search).toBe('?page=schedules&hidden=search')
+  expect(urls.filter((url) => /nobody|cursor/.test(url))).toEqual([])
 
   await go('/schedules/user%2F204')
   await page.getByRole('button', { name: 'Run now' }).waitFor()

@@ -20,8 +20,6 @@ export interface HiddenParams {
   readonly name?: string
   /** The cursor of the list of schedules, which encodes a name. */
   readonly after?: string
-  /** The cursors of the newer pages of a list, for paging back. */
-  readonly trail?: readonly string[]
   /** The error of a group of failures. */
   readonly error?: JobErrorResponse
 }

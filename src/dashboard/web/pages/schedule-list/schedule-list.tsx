@@ -5,18 +5,18 @@ import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Link } from '../../components/link.tsx'
 import { Empty, EmptyPage, Table } from '../../components/table.tsx'
-import { queryText, routeUrl } from '../../format/route-url.ts'
+import { routeUrl } from '../../format/route-url.ts'
 import { useOpenedRow } from '../../store/place.ts'
 import { navigate } from '../../store/route.ts'
-import { useQuery } from '../../store/use-query.ts'
+import { useQuery, withBody } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
 /** A page of schedules, or the one that the route names, with their next times and last jobs. */
 export function SchedulesPage({ route }: PageProps): VNode {
   const { search: text = '', after: cursor = '' } = route.hidden
-  const params = route.of === null ? { limit: '100', text, cursor } : { name: route.of }
-  const path = `schedules${queryText(params)}`
-  const query = useQuery<SchedulesResponse>(path)
+  const search = { limit: 100, ...(text && { text }), ...(cursor && { cursor }) }
+  const body = route.of === null ? search : { name: route.of }
+  const query = useQuery<SchedulesResponse>(withBody('schedules/query', body))
   useLayoutEffect(() => {
     scrollTo(0, 0)
   }, [cursor])
