@@ -123,4 +123,5 @@ test('an input from which a key or group cannot be computed is refused with the 
     })
   }
   expect((await t.mill.jobs.list({}).page()).items).toHaveLength(1)
+  expect((await board.get('api/decisions')).json).toMatchObject({ decisions: [] })
 })

@@ -75,7 +75,7 @@ test('no route shows a value that redact hides, or that the viewer may not see',
   const reads = [...ROUTES].filter(([, { type }]) => type !== 'change').map(([key]) => key)
   expect(new Set(reads).difference(open.succeeded), 'add a value to PARAMETERS').toEqual(new Set())
 
-  const viewer = { access: () => 'view' } as const
+  const viewer: Options = { access: () => 'view' }
   const names = (await read(planted, { ...viewer, redact: unchanged })).shown
   expect(Object.keys(names).toSorted(), JSON.stringify(names)).toEqual(['signalName', 'stepName'])
   for (const options of [

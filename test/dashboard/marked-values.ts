@@ -95,7 +95,7 @@ const handlers = defineHandlers()
   })
   .handle(paused, (_input, run) => {
     run.carry.text = marked('carry')
-    return run.pause('30d')
+    return run.pause({ for: '30d' })
   })
   .handle(waiting, async (_input, run) => {
     await run.waitFor('paid')

@@ -32,7 +32,7 @@ test('a key that repeats a hidden field is hidden on every page, and no filter m
 const hidePatients: Redact = (value, { kind }) =>
   kind.startsWith('import-patient') ? 'hidden' : hideSecrets(value)
 
-test.each(['import-patient', 'import-patient-2'])(
+test.each(['import-patient', 'import-patient-2'] as const)(
   'the error of a child of kind %s is hidden in its ancestors too',
   async (name) => {
     await using scene = await openScene()

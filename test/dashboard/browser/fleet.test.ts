@@ -33,6 +33,9 @@ test.each(['/', '/admin/members'])(
     await page.getByRole('link', { name: NAME }).click()
     await page.getByRole('banner').getByText(NAME).waitFor()
     await expect.poll(() => page.title()).toContain(NAME)
+    await page.getByRole('button', { name: 'Pause queue' }).click()
+    const dialog = page.getByRole('dialog', { name: `Pause default (member ${NAME})` })
+    await dialog.getByRole('button', { name: 'Close' }).click()
     await assertQueuePauses(page)
     await page.getByRole('banner').getByRole('link', { name: 'Locks' }).click()
     expect(Object.fromEntries(new URL(page.url()).searchParams)).toEqual({

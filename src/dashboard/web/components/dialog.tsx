@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { formatTimestamps } from '../format/moment.ts'
+import { member } from '../store/member.ts'
 import { showFailure } from '../store/notice.ts'
 import { route } from '../store/route.ts'
 import { useAction } from '../store/use-action.ts'
@@ -28,7 +29,15 @@ export function Dialog({ title, close, children }: DialogProps): VNode {
   const onClose = (): void => (dialog.current === null ? undefined : close())
   return (
     <dialog ref={dialog} aria-labelledby={id} onClose={onClose}>
-      <h2 id={id}>{title}</h2>
+      <h2 id={id}>
+        {title}
+        {member === null ? null : (
+          <span class="dim">
+            {' '}
+            (member <bdi>{member}</bdi>)
+          </span>
+        )}
+      </h2>
       {children}
     </dialog>
   )
