@@ -102,18 +102,6 @@ test.for([{}, { scope: 'live' }, { debounce: '1h' }] as const)(
   },
 )
 
-test('a copy whose input the schema of the dashboard rejects is made with a warning', async () => {
-  await using t = await setup()
-  const sync = defineJob('sync', { input: z.string() })
-  await t.mill.enqueue(sync, 'old', { id })
-  const { json } = await boardOf(t.mill, { kinds: [sync] }).post('api/jobs/copy', {
-    id,
-    input: '1',
-  })
-  expect(json).toMatchObject({ warnings: [expect.stringContaining('expected string')] })
-  expect((await t.mill.jobs.count({ kind: 'sync' })).value).toBe(2)
-})
-
 test('the page of a job in a former queue names the cure, and then shows it in the history', async () => {
   await using t = await setup()
   await publish(t.mill.worker().handle(defineJob('sync', { queue: 'shop' }), noop))

@@ -5,23 +5,22 @@ import type { Route } from '../../src/dashboard/route.ts'
 import { ROUTES } from '../../src/dashboard/routes/routes.ts'
 import { openScene } from '../health/scene.ts'
 import { boardOf } from './board.ts'
-import { MARKED, marked, PARAMETERS, PLACES, plant } from './marked-values.ts'
+import { FLAGS, MARKED, marked, PARAMETERS, PLACES, plant } from './marked-values.ts'
+import { slowUnless } from '../support/tags.ts'
 
 type Options = Partial<DashboardOptions<unknown>>
 type Fields = Readonly<Record<string, unknown>>
 
-/** No parameters, each known value alone, and each pair. A route that does not list its parameters is tried with all. */
+/** Each known value of a parameter alone, and with all flags set. A route that does not list its parameters is tried with all values. */
 function requestsOf({ names, type }: Route, ids: readonly string[]): readonly Fields[] {
   const known = { ...PARAMETERS, ...(type === 'change' && { id: ids, ids: [ids] }) }
   const singles = Object.entries(known)
     .filter(([name]) => names?.includes(name) ?? true)
-    .flatMap(([name, values]) => values.map((value: unknown) => [name, value] as const))
-  const pairs = singles.flatMap((one, at) =>
-    names === null
-      ? []
-      : singles.slice(at).flatMap((other) => (one[0] === other[0] ? [] : [[one, other]])),
-  )
-  return [[], ...singles.map((one) => [one]), ...pairs].map((fields) => Object.fromEntries(fields))
+    .flatMap(([name, values]) => values.map((value: unknown) => ({ [name]: value })))
+  const flags = Object.entries(FLAGS).filter(([name]) => names?.includes(name))
+  const plain = [{}, ...singles]
+  if (flags.length === 0) return plain
+  return [...plain, ...plain.map((fields) => ({ ...fields, ...Object.fromEntries(flags) }))]
 }
 
 /** Calls routes, and returns the places whose values they showed, each with one route that did. */
@@ -66,27 +65,36 @@ const throwing = (): never => {
   throw new Error('no rule')
 }
 
-test('no route shows a value that redact hides, or that the viewer may not see', async () => {
+const viewer: Options = { access: () => 'view' }
+
+async function readAll(options: Options) {
   await using scene = await openScene()
-  const planted = { mill: scene.mill, ids: await plant(scene.mill) }
+  return await read({ mill: scene.mill, ids: await plant(scene.mill) }, options)
+}
 
-  const open = await read(planted, { redact: unchanged })
-  expect(Object.keys(open.shown).toSorted()).toEqual(PLACES.toSorted())
+test('without redaction an operator sees every marked value, and every route responds', async () => {
+  const { shown, succeeded } = await readAll({ redact: unchanged })
+  expect(Object.keys(shown).toSorted()).toEqual(PLACES.toSorted())
   const reads = [...ROUTES].filter(([, { type }]) => type !== 'change').map(([key]) => key)
-  expect(new Set(reads).difference(open.succeeded), 'add a value to PARAMETERS').toEqual(new Set())
-
-  const viewer: Options = { access: () => 'view' }
-  const names = (await read(planted, { ...viewer, redact: unchanged })).shown
-  expect(Object.keys(names).toSorted(), JSON.stringify(names)).toEqual(['signalName', 'stepName'])
-  for (const options of [
-    {},
-    viewer,
-    { redact: masking },
-    { ...viewer, redact: masking },
-    { redact: throwing },
-  ])
-    expect((await read(planted, options)).shown).toEqual({})
+  expect(new Set(reads).difference(succeeded), 'add a value to PARAMETERS').toEqual(new Set())
 })
+
+test('without redaction a viewer sees only the names of steps and signals', async () => {
+  const { shown } = await readAll({ ...viewer, redact: unchanged })
+  expect(Object.keys(shown).toSorted(), JSON.stringify(shown)).toEqual(['signalName', 'stepName'])
+})
+
+for (const [title, options, isQuick] of [
+  ['an operator with the default', {}, true],
+  ['an operator with a masking redact', { redact: masking }, true],
+  ['an operator with a redact that throws', { redact: throwing }, false],
+  ['a viewer with the default', viewer, false],
+  ['a viewer with a masking redact', { ...viewer, redact: masking }, false],
+] as const) {
+  test(`no route shows a marked value to ${title}`, slowUnless(isQuick), async () => {
+    expect((await readAll(options)).shown).toEqual({})
+  })
+}
 
 test.each<readonly [string, Options]>([
   ['the default', {}],

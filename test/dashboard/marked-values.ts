@@ -119,12 +119,9 @@ export const PARAMETERS = {
   state: ['dead'],
   order: ['backlog'],
   text: ['sk'],
-  limit: [1],
-  byCause: [true],
-  full: [true],
-  deadFirst: [true],
-  dryRun: [true],
 } as const
+
+export const FLAGS = { byCause: true, full: true, deadFirst: true, dryRun: true, limit: 1 } as const
 
 /** Puts a marked value into each place, and returns the ids of all jobs. */
 export async function plant(mill: TestMill): Promise<readonly string[]> {

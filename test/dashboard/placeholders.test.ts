@@ -10,7 +10,7 @@ test('the real value "hidden" is an ordinary value, also beside a secret', async
   const board = boardOf(t.mill)
   const link = 'https://a.test/hidden-gems?token=t0p'
   const { id } = await t.mill.enqueue(publish, { state: 'hidden', token: 't0p', link })
-  const edited = { state: 'hidden', was: 'hidden', token: 'new', link: 'https://a.test/' }
+  const edited = { state: 'hidden', token: 'new', link: 'https://a.test/' }
   const copied = await board.post('api/jobs/copy', { id, input: JSON.stringify(edited) })
   expect(copied).toMatchObject({ status: 200 })
 

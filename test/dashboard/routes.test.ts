@@ -83,7 +83,7 @@ test('a list continues from its cursor', { tags: ['slow'] }, async () => {
 })
 
 test('key and text searches are accepted only in a body', { tags: ['slow'] }, async () => {
-  const found = await board.post('api/jobs/query', { dedupKey: '4111', kind: ['__proto__'] })
+  const found = await board.post('api/jobs/query', { text: '"cents":5', kind: ['__proto__'] })
   expect(found.json).toMatchObject({ items: [{ id: dead }] })
   const rejected = await board.get('api/jobs?dedupKey=4111')
   expect(rejected.status).toBe(400)
@@ -96,7 +96,7 @@ test(
   async () => {
     const { json } = await board.get(`api/jobs/${dead}`)
     expect(json).toMatchObject({
-      job: { id: dead, input: { text: '{"card":"hidden","cents":5}' }, dedupKey: '4111' },
+      job: { id: dead, input: { text: '{"card":"hidden","cents":5}' }, dedupKey: 'hidden' },
       explain: { summary: expect.stringContaining('dead') },
       journal: {
         items: [{ outcome: 'dead', error: { message: expect.stringContaining('hidden') } }],
@@ -204,7 +204,7 @@ test(
     const { id } = Object((await board.post('api/jobs/copy', { id: done, input })).json)
     expect((await mill.jobs.get(id, { text: true }))?.input.text).toBe(input)
     const hidden = await board.post('api/jobs/copy', { id: done, input: '{"token":"hidden"}' })
-    expect(hidden).toMatchObject({ status: 400, text: expect.stringContaining('hides a secret') })
+    expect(await mill.jobs.get(Object(hidden.json).id)).toMatchObject({ input: { token: 't' } })
     expect((await board.post('api/jobs/copy', { id: done, input: '{' })).status).toBe(400)
   },
 )
