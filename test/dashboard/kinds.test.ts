@@ -2,7 +2,6 @@
 import { defineJob, defineOutbox, typed } from 'millrace'
 import type { Worker } from 'millrace'
 import { expect, test } from 'vitest'
-import { z } from 'zod'
 import { entryText } from '../../src/dashboard/web/pages/job/entry-text.ts'
 import { setup } from '../support/mill.ts'
 import { boardOf } from './board.ts'

@@ -42,16 +42,15 @@ async function read(
     const [method, name = ''] = key.split(' ')
     const paths = name.includes('<id>') ? ids.map((id) => name.replace('<id>', id)) : [name]
     const requests = name.includes('<id>') && route.names === null ? [{}] : requestsOf(route, ids)
-    for (const path of paths) {
-      for (const fields of requests) {
-        const query = new URLSearchParams(Object.entries(fields).map((field) => field.map(String)))
-        const { status, text } = await (method === 'GET'
-          ? board.get(`api/${path}?${query.toString()}`)
-          : board.post(`api/${path}`, fields))
-        expect(status, `${key} with ${JSON.stringify(fields)}`).toBeLessThan(500)
-        if (status === 200) succeeded.add(key)
-        note(key, text)
-      }
+    const calls = paths.flatMap((path) => requests.map((fields) => ({ path, fields })))
+    for (const { path, fields } of calls) {
+      const query = new URLSearchParams(Object.entries(fields).map((field) => field.map(String)))
+      const { status, text } = await (method === 'GET'
+        ? board.get(`api/${path}?${query.toString()}`)
+        : board.post(`api/${path}`, fields))
+      expect(status, `${key} with ${JSON.stringify(fields)}`).toBeLessThan(500)
+      if (status === 200) succeeded.add(key)
+      note(key, text)
     }
   }
   note('GET metrics', (await board.get('metrics')).text)
@@ -81,7 +80,10 @@ test('without redaction an operator sees every marked value, and every route res
 
 test('without redaction a viewer sees only the names of steps and signals', async () => {
   const { shown } = await readAll({ ...viewer, redact: unchanged })
-  expect(Object.keys(shown).toSorted(), JSON.stringify(shown)).toEqual(['signalName', 'stepName'])
+  expect(Object.keys(shown).toSorted(), `shown: ${JSON.stringify(shown)}`).toEqual([
+    'signalName',
+    'stepName',
+  ])
 })
 
 for (const [title, options, isQuick] of [

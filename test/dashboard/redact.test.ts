@@ -56,7 +56,7 @@ test.each(['import-patient', 'import-patient-2'] as const)(
     const ids = (await mill.jobs.list({}).page()).items.map(({ id }) => id)
     const paths = ['jobs', 'failures', 'failures?byCause=true', 'overview?byCause=true']
     for (const path of [...paths, ...ids.map((id) => `jobs/${id}`)]) {
-      expect((await boardOf(mill).get(`api/${path}`)).text, `${path}`).toContain('Ada')
+      expect((await boardOf(mill).get(`api/${path}`)).text, `for ${path}`).toContain('Ada')
       const { status, text } = await boardOf(mill, { redact: hidePatients }).get(`api/${path}`)
       expect([path, status, text]).toEqual([path, 200, expect.not.stringContaining('Ada')])
     }
@@ -106,9 +106,10 @@ test('a viewer sees that a lock is held, but not its name', async () => {
   expect(await locksOf('operate')).toMatchObject({ locks: [{ name: 'export a@example.org' }] })
 })
 
+function ignore(): void {}
+
 test('if redact throws, the value is hidden, and the error is logged once', async () => {
   const logged: unknown[] = []
-  const ignore = (): void => {}
   const error = (facts: unknown): void => void logged.push(facts)
   await using t = await setup({ logger: { debug: ignore, info: ignore, warn: ignore, error } })
   const mail = defineJob('mail', { input: typed<{ email: string }>(), ...once })

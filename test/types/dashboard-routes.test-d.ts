@@ -1,7 +1,8 @@
-import { test } from 'vitest'
+import { expectTypeOf, test } from 'vitest'
 import type { JobDetailsResponse } from '../../src/dashboard/api-types/jobs.ts'
 import { fixedRoute, readRoute } from '../../src/dashboard/route.ts'
 import { requireJob } from '../../src/dashboard/routes/job-kind.ts'
+import type { Route } from '../../src/dashboard/route.ts'
 
 test("a route cannot return a user's value directly", () => {
   // @ts-expect-error -- a whole record
@@ -14,5 +15,8 @@ test("a route cannot return a user's value directly", () => {
     // @ts-expect-error -- a field of a response type
     requireJob(mill, id),
   )
-  readRoute([], async (_call, { redaction }) => ({ note: redaction.note('a', 'mail') }))
+  const redacted = readRoute([], async (_call, { redaction }) => ({
+    note: redaction.note('a', 'mail'),
+  }))
+  expectTypeOf(redacted).toEqualTypeOf<Route>()
 })
