@@ -1,6 +1,15 @@
 import { WITHOUT_MESSAGE } from '../core/contracts/without-message.ts'
 import type { Clock } from '../core/time/clock.ts'
-import type { Failures, Finding, KindRecord, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
+import type {
+  Failures,
+  Finding,
+  JobTotals,
+  KindRecord,
+  Mill,
+  Rates,
+  Stats,
+  WorkerRecord,
+} from '../index.ts'
 import type { DashboardSettings } from './options.ts'
 import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
 import type { CachedQuery } from './cached-query.ts'
@@ -19,6 +28,7 @@ export interface StatsCache {
   /** Use `statsForViewer` instead of these two. */
   readonly failuresWithoutMessage: CachedQuery<Failures>
   readonly causesWithoutMessage: CachedQuery<Failures>
+  readonly totals: CachedQuery<readonly JobTotals[]>
   readonly kinds: CachedQuery<readonly KindRecord[]>
   readonly attention: CachedQuery<readonly Finding[]>
 }
@@ -44,6 +54,7 @@ export function createStatsCache(
     failuresByCause: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures({ byCause: true })),
     failuresWithoutMessage: withoutMessage(false),
     causesWithoutMessage: withoutMessage(true),
+    totals: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.totals()),
     kinds: cached(SLOW_QUERY_TTL_MS, async () => (await ifPermitted(mill.kinds.list())) ?? []),
     attention: cached(SLOW_QUERY_TTL_MS, () => mill.health.attention({ targets })),
   }

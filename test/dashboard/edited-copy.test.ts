@@ -62,7 +62,12 @@ test.each<
   ['a masked number', { pin: 7, n: 1 }, { pin: 0, n: 2 }, { pin: 7, n: 2 }, { pin: 0, n: 1 }],
   ['a renamed field', { ada: 1, n: 1 }, { x: 1, n: 2 }, { ada: 1, n: 2 }, { x: 1, n: 1 }],
   ['a new input for a hidden one', { name: 'Ada' }, { name: 'Eve' }, { name: 'Eve' }, '[REDACTED]'],
-  ['the word as a real value', { token: 't', a: 'b' }, { a: 'hidden' }, { a: 'hidden' }],
+  [
+    'two replaced secrets',
+    { a: ITEMS[0], b: ITEMS[1] },
+    { a: item(1, 'x'), b: item(2, 'y') },
+    { a: item(1, 'x'), b: item(2, 'y') },
+  ],
 ])('an edit may have %s', (...[_what, stored, edited, copy, shown]) => {
   expect(edit(stored, edited, shown)).toEqual(copy)
 })
@@ -71,6 +76,24 @@ test.each<readonly [what: string, stored: unknown, edited: unknown, shown?: unkn
   ['under a new name', { token: 't0p' }, { apiKey: 'hidden' }],
   ['in a moved item', [{ token: 't0p' }], [{ token: 'new' }, { token: 'hidden' }]],
   ['in swapped items', ITEMS, [item(2, 'hidden'), item(1, 'hidden')]],
+  [
+    'in swapped objects',
+    { a: ITEMS[0], b: ITEMS[1] },
+    { a: item(2, 'hidden'), b: item(1, 'hidden') },
+  ],
+  [
+    'in a renamed link',
+    { url: '/a?token=t0p' },
+    { url: '/a?token=hidden', link: '/b?token=hidden' },
+  ],
+  [
+    'in a visible field',
+    { to: 'ada@a.org', cc: '' },
+    { to: 'a***@a.org', cc: 'a***@a.org' },
+    { to: 'a***@a.org', cc: '' },
+  ],
+  ['that is a moved number', { pin: 7 }, { code: 0 }, { pin: 0 }],
+  ['that is a deleted name', { ada: 1, n: 1 }, { n: 1 }, { x: 1, n: 1 }],
   ['in an edited link', { url: '/a?token=t0p' }, { url: '/b?token=hidden' }],
   ['beside the real value', ['hidden', 'sk_live_12345678'], ['hidden', 'hidden', 'more']],
   ['in an edited address', { to: 'ada@a.org' }, { to: 'a***@b.org' }, { to: 'a***@a.org' }],
@@ -98,6 +121,8 @@ test('with kinds, a copy that the schema rejects is refused, without a hidden va
   const pay = defineJob('pay', { input: schema })
   const board = boardOf(t.mill, { kinds: [pay] })
   const { id } = await t.mill.enqueue(pay, { token: 'tok-4711', amount: 1 })
+  const input = '{"token":"new","amount":"two"}'
+  expect(await board.post('api/jobs/copy', { id, input })).toMatchObject({ status: 400 })
   const copy = (amount: unknown) =>
     board.post('api/jobs/copy', { id, input: JSON.stringify({ token: 'hidden', amount }) })
   expect(await copy('two')).toMatchObject({ status: 400, text: expect.stringContaining('amount') })

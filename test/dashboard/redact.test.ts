@@ -26,6 +26,15 @@ test('a key that repeats a hidden field is hidden on every page, and no filter m
   const filter = { dedupKey: 'abc123' }
   expect((await board.post('api/jobs/query', filter)).json).toMatchObject({ items: [] })
   expect((await board.post('api/jobs/cancel', { filter })).json).toMatchObject({ matched: 0 })
+
+  // The index of live keys finds these, and must not show by its count that the key exists.
+  const queryLive = async (dedupKey: string) =>
+    (await board.post('api/jobs/query', { dedupKey, kind: 'reset', state: 'pending' })).json
+  expect(await queryLive('abc123')).toEqual(await queryLive('abc124'))
+  const other = await mill.enqueue(reset, { token: 'xyz789' }, { dedup: 'user-7' })
+  expect(await queryLive('user-7')).toMatchObject({ items: [{ id: other.id }] })
+  const byKey = { filter: { dedupKey: 'user-7', kind: 'reset' } }
+  expect((await board.post('api/jobs/cancel', byKey)).json).toMatchObject({ applied: 1 })
 })
 
 // The example of the guide.
@@ -82,7 +91,13 @@ test('a group is hidden on the page of its queue if it is for a kind of that que
 
 test('pages of groups leave out the hidden ones, and miss no other', async () => {
   await using t = await setup()
-  const groups = ['a', 'sk_live_12345678', 'sk_live_22345678', 'x', 'y', 'z']
+  const groups = [
+    'a',
+    ...Array.from({ length: 60 }, (_each, n) => `sk_live_12345678${n}`),
+    'x',
+    'y',
+    'z',
+  ]
   for (const group of groups) await t.mill.enqueue(defineJob('mail'), undefined, { group })
   const page = async (cursor?: string) =>
     Object(
@@ -95,6 +110,19 @@ test('pages of groups leave out the hidden ones, and miss no other', async () =>
     groups: [{ group: 'y' }, { group: 'z' }],
     next: null,
   })
+})
+
+test('a filter by a key or group that looks like a secret is refused, and does not just match nothing', async () => {
+  await using t = await setup()
+  for (const filter of [
+    { dedupKey: 'sk_live_12345678' },
+    { group: ['acme', 'sk_live_12345678'] },
+  ]) {
+    expect(await boardOf(t.mill).post('api/jobs/cancel', { filter })).toMatchObject({
+      status: 403,
+      text: expect.stringContaining('cannot filter by it'),
+    })
+  }
 })
 
 test('a viewer sees that a lock is held, but not its name', async () => {

@@ -7,10 +7,11 @@ import { toLimitsResponse } from './limits-response.ts'
 import { cachedRoute } from '../route.ts'
 import { visibleGroup } from './visible-group.ts'
 import type { Redacted } from '../api-types/values.ts'
+import { encodeCursor } from '../../core/contracts/list-cursors.ts'
 
 const DEFAULT_PAGE_SIZE = 50
 const MAX_PAGE_SIZE = 200
-const MAX_READS = 50
+const MAX_READS = 20
 
 type Query = GroupListOptions & { readonly limit: number }
 type GroupsPage = Pick<GroupsResponse, 'groups' | 'next'>
@@ -41,14 +42,19 @@ async function readGroups(queue: string, query: Query, context: RouteContext): P
   const groups: GroupResponse[] = []
   let { cursor } = query
   for (let reads = 0; reads < MAX_READS; reads++) {
-    const options = { ...query, cursor, limit: query.limit - groups.length }
-    const { items, next } = await context.mill.queues.groups(queue, options).page()
+    const limit = reads === 0 ? query.limit : MAX_PAGE_SIZE
+    const { items, next } = await context.mill.queues
+      .groups(queue, { ...query, cursor, limit })
+      .page()
     for (const record of items) {
       const group = await visibleGroup(record.group, queue, context)
-      if (group !== null) groups.push(toGroupResponse(group, record))
+      if (group === null) continue
+      const last = groups.at(query.limit - 1)
+      if (last !== undefined) return { groups, next: encodeCursor(last.group) }
+      groups.push(toGroupResponse(group, record))
     }
-    if (next === null || groups.length === query.limit || query.order === 'backlog')
-      return { groups, next }
+    const isFull = reads === 0 && groups.length === query.limit
+    if (next === null || isFull || query.order === 'backlog') return { groups, next }
     cursor = next
   }
   return { groups, next: null }

@@ -53,6 +53,10 @@ export async function parseJobFilter(
   }
   if (text !== undefined) checkSearchable('text', text)
   if (parameters.has('group')) checkSeesGroups(seesPayloads)
+  const dedupKey = parameters.string('dedupKey')
+  const { redaction } = context
+  if (dedupKey !== undefined && redaction.isDefault && redaction.name(dedupKey, 'key', []) === null)
+    throw hiddenFilter('key')
   const names = parameters.strings('state')
   for (const name of names ?? []) {
     if (isIn(STATES, name) || isIn(WAITING, name)) continue
@@ -79,7 +83,7 @@ export async function parseJobFilter(
     finishedBefore: parameters.time('finishedBefore'),
     schedule: parameters.string('schedule'),
     parent: parameters.string('parent'),
-    dedupKey: parameters.string('dedupKey'),
+    dedupKey,
     text,
   }
   const { error, acceptsKind } = await parseErrorFilter(parameters, context, seesPayloads)
@@ -87,14 +91,20 @@ export async function parseJobFilter(
     (check) => check !== undefined,
   )
   const jobSearch = createJobSearch(
-    { search: inputSearch, text, hasKey: parameters.has('dedupKey'), kindChecks },
-    context.redaction,
+    { search: inputSearch, text, hasKey: dedupKey !== undefined, kindChecks },
+    redaction,
   )
   // A filter rejects undefined fields.
   const fields = Object.entries({ ...filter, error, [SEARCH]: jobSearch }).filter(
     ([, value]) => value !== undefined,
   )
   return Object.fromEntries([...fields, [AS_COUNTED, true]])
+}
+
+/** For a value that `redact` hides whatever the jobs are, so the response says nothing about them. */
+function hiddenFilter(field: string): HttpError {
+  const message = `The dashboard hides this ${field}, so it cannot filter by it. Use the command line, or pass ids.`
+  return new HttpError(403, 'NO_PAYLOADS', message)
 }
 
 /** If a group is hidden for any kind, the filter must not match the jobs of that kind. Otherwise it needs no slow scan. */
@@ -105,6 +115,7 @@ async function groupCheck(
   if (groups === undefined) return undefined
   const shown = await Promise.all(groups.map((group) => visibleGroup(group, undefined, context)))
   if (!shown.includes(null)) return undefined
+  if (context.redaction.isDefault || groups.length > 1) throw hiddenFilter('group')
   return (kind) => groups.every((group) => context.redaction.name(group, 'group', [kind]) !== null)
 }
 

@@ -2,14 +2,16 @@ import { joinActivity } from '../../metrics/kind-activity.ts'
 import type { Redacted } from '../api-types/values.ts'
 import type { RouteContext } from '../route.ts'
 
-/** The name of a group where no job is at hand. Null if the viewer may not see it, or if `redact` hides it for a kind of its queue. */
+/** The name of a group where no job is at hand. Null if the viewer may not see it, or if `redact` hides it for a kind of its queue, or no kind is known. */
 export async function visibleGroup(
   group: string,
   queue: string | undefined,
   context: RouteContext,
 ): Promise<Redacted | null> {
   const { redaction } = context
-  return redaction.name(group, 'group', redaction.isDefault ? [] : await kindsOf(queue, context))
+  if (redaction.isDefault) return redaction.name(group, 'group', [])
+  const kinds = await kindsOf(queue, context)
+  return kinds.length === 0 ? null : redaction.name(group, 'group', kinds)
 }
 
 /** The field `group` of a response about a queue. */
@@ -21,7 +23,7 @@ export async function queueGroupField(
   return group === undefined ? {} : { group: await visibleGroup(group, queue, context) }
 }
 
-/** The kinds that have or lately had jobs in a queue, or that declare it. Without a queue, those of all. */
+/** The kinds that have or had jobs in a queue, or that declare it. Without a queue, those of all. */
 async function kindsOf(
   queue: string | undefined,
   { statsCache }: RouteContext,
@@ -31,7 +33,7 @@ async function kindsOf(
     kind,
     queue: computed.includes('queue') ? queue : (options.queue ?? 'default'),
   }))
-  const all = [...active.map(({ stats }) => stats), ...declared]
+  const all = [...active.map(({ stats }) => stats), ...(await statsCache.totals.get()), ...declared]
   const own = all.filter((each) => queue === undefined || each.queue === queue)
   return [...new Set(own.map(({ kind }) => kind))]
 }

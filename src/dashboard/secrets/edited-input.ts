@@ -10,6 +10,14 @@ interface Place {
   readonly edited: unknown
 }
 
+/** What a merge knows about the whole input. */
+interface Edit {
+  readonly masks: ReadonlySet<string>
+  /** The places at which the operator has added something. */
+  readonly added: Place[]
+  removesHidden: boolean
+}
+
 /**
  * Applies an operator's changes of a redacted input to the stored one, so that nothing that came from `redact` is stored. All are
  * JSON texts. Throws `InvalidOptionError` if a change cannot be told from a mask.
@@ -17,55 +25,82 @@ interface Place {
 export function applyEdit(texts: Readonly<Record<'stored' | 'shown' | 'edited', string>>): string {
   if (texts.stored === texts.shown) return texts.edited
   const [stored, shown, edited] = [texts.stored, texts.shown, texts.edited].map(parse)
-  const masks = new Set(masksOf(stored, shown))
-  return JSON.stringify(merge({ path: 'input', stored, shown, edited }, masks))
+  const root = { path: 'input', stored, shown, edited }
+  const edit: Edit = { masks: masksOf(stored, shown), added: [], removesHidden: false }
+  const merged = merge(root, edit)
+  // A field may have been moved or renamed, and its mask need not be a text.
+  const [added] = edit.added
+  if (edit.removesHidden && added !== undefined) throw refusal(added)
+  return JSON.stringify(merged)
 }
 
-function merge(place: Place, masks: ReadonlySet<string>): unknown {
-  const { path, stored, shown, edited } = place
+function merge(place: Place, edit: Edit): unknown {
+  const { stored, shown, edited } = place
   if (isDeepStrictEqual(edited, shown)) return stored
   if (isMap(stored) && isMap(shown) && isMap(edited)) {
     // A field that `redact` dropped stays, and one that the operator deleted goes.
-    const names = new Set([...Object.keys(edited), ...Object.keys(stored)])
-    return Object.fromEntries([...names].map((name) => [name, merge(at(place, name), masks)]))
+    const names = [...new Set([edited, stored, shown].flatMap((map) => Object.keys(map)))]
+    const changed = names.filter((name) => isChangedAroundHidden(at(place, name)))
+    const hasCopiedName = names.some((name) => edit.masks.has(name) && !Object.hasOwn(shown, name))
+    if (changed.length > 1 || hasCopiedName) throw refusal(place)
+    return Object.fromEntries(names.map((name) => [name, merge(at(place, name), edit)]))
   }
   if (Array.isArray(edited) && isEditOfOneItem(place))
-    return edited.map((_item, index) => merge(at(place, index), masks))
-  if (edited === undefined || isOperatorsOwn(place, masks)) return edited
-  throw new InvalidOptionError(
+    return edited.map((_item, index) => merge(at(place, index), edit))
+  const isVisible = isDeepStrictEqual(stored, shown)
+  // The name is one that `redact` has added or masked.
+  if (!isVisible && stored === undefined) throw refusal(place)
+  if (edited === undefined) edit.removesHidden ||= !isVisible
+  else if (!(isVisible ? addsNoMask(place, edit.masks) : replacesAllMasks(place)))
+    throw refusal(place)
+  else if (shown === undefined || (isVisible && isContainer(edited))) edit.added.push(place)
+  return edited
+}
+
+function refusal({ path, edited = null }: Place): InvalidOptionError {
+  return new InvalidOptionError(
     path,
     JSON.parse(JSON.stringify(edited)),
-    'the dashboard hides a part of this value, and your edit may contain its mask. Leave it as it was shown, or replace all hidden parts with real values. In a list, you can also change just one item.',
+    'the dashboard hides a part of this input, and your edit may contain its mask, or move it. Change one object at a time, and leave hidden values as they are shown or replace them. Otherwise enqueue a new job.',
   )
 }
 
-/** Two changed items may be two swapped ones, which would get each other's hidden values. */
+/** Two such objects may have been swapped, and would get each other's hidden values. */
+function isChangedAroundHidden(place: Place): boolean {
+  const { stored, shown, edited } = place
+  if (!isContainer(shown) || !isContainer(edited)) return false
+  if (isDeepStrictEqual(stored, shown) || isDeepStrictEqual(edited, shown)) return false
+  // Unless the operator has replaced all of them.
+  return !replacesAllMasks(place)
+}
+
+/** Two changed items may be two swapped ones too. */
 function isEditOfOneItem({ stored, shown, edited }: Place): boolean {
   if (!Array.isArray(stored) || !Array.isArray(shown) || !Array.isArray(edited)) return false
   if (stored.length !== shown.length || shown.length !== edited.length) return false
   return edited.filter((item, index) => !isDeepStrictEqual(item, shown[index])).length === 1
 }
 
-/** Whether a value that replaces another as a whole has nothing from `redact`. */
-function isOperatorsOwn({ stored, shown, edited }: Place, masks: ReadonlySet<string>): boolean {
-  const written = stringsOf(edited)
-  if (isDeepStrictEqual(stored, shown)) {
-    // A mask can get here only by being moved or copied. One visible text may become another.
-    const known = new Set(typeof shown === 'string' ? written : stringsOf(shown))
-    return written.every((text) => known.has(text) || !masks.has(text))
-  }
-  // The field is one that `redact` has added or renamed.
-  if (stored === undefined) return false
-  if (stringsOf(shown).length === 0 && !isContainer(shown)) return true
+/** Whether the change of a visible value has copied no mask from elsewhere. */
+function addsNoMask({ shown, edited }: Place, masks: ReadonlySet<string>): boolean {
+  const added = new Set(textsOf(edited)).difference(new Set(textsOf(shown)))
+  return added.isDisjointFrom(masks) && !addedWords(shown, edited).some((word) => masks.has(word))
+}
+
+/** Whether a value that replaces a hidden one has nothing from `redact`. */
+function replacesAllMasks({ stored, shown, edited }: Place): boolean {
+  if (typeof shown !== 'string' && !isContainer(shown)) return true
   const maskWords = new Set(addedWords(stored, shown))
-  if (maskWords.size === 0 || (isContainer(shown) && !masksOnlyTexts(stored, shown))) return false
-  return !written.flatMap(wordsOf).some((word) => maskWords.has(word))
+  if (maskWords.size === 0 || !masksOnlyTexts(stored, shown)) return false
+  return !textsOf(edited)
+    .flatMap(wordsOf)
+    .some((word) => maskWords.has(word))
 }
 
 /** The words that `shown` has more often than `stored`. */
 function addedWords(stored: unknown, shown: unknown): readonly string[] {
   const [before, after] = [stored, shown].map((value) =>
-    Map.groupBy(stringsOf(value).flatMap(wordsOf), (word) => word),
+    Map.groupBy(textsOf(value).flatMap(wordsOf), (word) => word),
   )
   return [...(after ?? [])].flatMap(([word, all]) =>
     all.length > (before?.get(word)?.length ?? 0) ? word : [],
@@ -88,14 +123,17 @@ function masksOnlyTexts(stored: unknown, shown: unknown): boolean {
   )
 }
 
-/** The texts that `redact` has put into the input. */
-function masksOf(stored: unknown, shown: unknown): readonly string[] {
-  if (!isContainer(shown)) return typeof shown === 'string' && shown !== stored ? [shown] : []
-  return Object.entries(shown).flatMap(([name, value]) => masksOf(field(stored, name), value))
+/** The texts and names that `redact` has put into the input, and their new words. A single character occurs by chance. */
+function masksOf(stored: unknown, shown: unknown): ReadonlySet<string> {
+  const real = new Set(textsOf(stored))
+  const words = addedWords(stored, shown).filter((word) => word.length > 1)
+  return new Set([...textsOf(shown).filter((text) => !real.has(text)), ...words])
 }
 
-function stringsOf(value: unknown): readonly string[] {
-  if (isContainer(value)) return Object.values(value).flatMap(stringsOf)
+/** All strings and property names. */
+function textsOf(value: unknown): readonly string[] {
+  if (Array.isArray(value)) return value.flatMap(textsOf)
+  if (isMap(value)) return [...Object.keys(value), ...Object.values(value).flatMap(textsOf)]
   return typeof value === 'string' ? [value] : []
 }
 

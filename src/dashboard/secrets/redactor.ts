@@ -4,8 +4,8 @@ import { hideSecrets } from './hide-secrets.ts'
 /** Describes the value that is passed to the `redact` option. */
 export interface RedactAbout {
   /**
-   * The kind of the job, or the stream of an event. A group is passed once for each kind of its queue. Empty if no
-   * kind is known, as for a lock.
+   * The kind of the job, or the stream of an event. A group is passed once for each kind of its queue. Empty for
+   * a lock.
    */
   readonly kind: string
   /**

@@ -65,8 +65,8 @@ export interface RetryResult extends ChangedStep {
   /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
   /**
-   * How many of the retried jobs will not run, because a newer input of their dedup key supersedes them. They count as
-   * `applied`, and a worker cancels them. Omitted if there are none.
+   * How many of the retried jobs are known not to run, because a newer input of their dedup key supersedes them. They count
+   * as `applied`, and a worker cancels them. Jobs that have never run may also supersede each other later. Omitted if there are none.
    */
   readonly superseded?: number
 }

@@ -69,6 +69,9 @@ export async function* scanJobs(
     return row ?? { jobs: 0, last_id: null, candidates: null, indexes: null }
   }
 
+  // The window of a key has only its jobs, so their number would confirm a guess.
+  const reported = (jobs: number): number => (source === 'key' ? 0 : jobs)
+
   async function acceptedAmong(ids: readonly string[]): Promise<readonly string[]> {
     const rows = await runner().run(readCandidates, {
       ...params,
@@ -98,7 +101,7 @@ export async function* scanJobs(
       async count() {
         const part = order === 'asc' ? { ...start, before: last } : { ...start, after: last }
         // No job has a kind of the empty list, so no input is read.
-        return before + (await readWindow(part, size, { kinds: '{}' })).jobs + 1
+        return reported(before + (await readWindow(part, size, { kinds: '{}' })).jobs) + 1
       },
     })
     let found: string[] = []
@@ -116,7 +119,7 @@ export async function* scanJobs(
     }
     scanned += jobs
     const last = jobs < size ? null : last_id
-    yield { ids: found, last, count: async () => before + jobs }
+    yield { ids: found, last, count: async () => reported(before + jobs) }
     if (last === null) return
     rest = order === 'asc' ? { ...rest, after: last } : { ...rest, before: last }
   }
@@ -162,7 +165,10 @@ function sorted(ids: readonly string[], order: Order): readonly string[] {
 function sourceOf(filter: JobFilter, params: FilterParams): Source | null {
   if (params.parent !== null) return 'parent'
   if (params.schedule !== null) return 'schedule'
-  return statesOf(filter).includes('completed') ? null : 'states'
+  const states = statesOf(filter)
+  const areLive = states.every((state) => state === 'pending' || state === 'running')
+  if (areLive && params.kinds !== null && params.dedup_key !== null) return 'key'
+  return states.includes('completed') ? null : 'states'
 }
 
 function prefilterParams({ property, patterns = [], ...prefilter }: Prefilter): PrefilterParams {

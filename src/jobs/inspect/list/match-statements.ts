@@ -92,7 +92,7 @@ const SOURCES = {
 
 // There are few jobs of a key that have not ended, and each table has an index for them. `offset 0` keeps conditions on
 // the id out, which would offer the planner another index.
-const ofKey = (table: string, kinds = '$kinds::text::text[]'): string => `(
+export const ofKey = (table: string, kinds = '$kinds::text::text[]'): string => `(
         select r.*
         from (select distinct unnest(${kinds}) as kind) k
         cross join lateral (
