@@ -28,6 +28,21 @@ test('the filters that apply are visible, and the others are folded', async () =
   await expect.poll(shown).toHaveLength(6)
 })
 
+test('the reason for a pause leaves room for the name of its schedule', async () => {
+  const { page } = await show({
+    at: '/schedules',
+    browser: PHONE,
+    async fill(mill) {
+      await mill.schedule('nightly', { every: '1d', kind: defineJob('report') })
+      await mill.schedules.pause('nightly', { by: 'ada', why: `Wait for ${LONG}` })
+    },
+  })
+  await page.getByText(LONG).waitFor()
+  const name = page.locator('.schedules .k .name')
+  expect(await name.isVisible()).toBe(true)
+  await expectWhole(name)
+})
+
 test('long names can be read to their end, and hide no other name', async () => {
   const kind = defineJob('sync', { queue: LONG })
   const hooks = defineOutbox('hooks', { message: typed<string>(), key: () => LONG, onDead: 'halt' })

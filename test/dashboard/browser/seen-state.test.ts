@@ -180,9 +180,23 @@ test('a queue that does not exist says so, and cannot be paused', async () => {
   await go('/queues/sync')
   await page.getByLabel('Go to group').fill('acne')
   await page.keyboard.press('Enter')
-  await page.getByText('No such group: acne').waitFor()
+  await page.getByText('Not listed: acne').waitFor()
   await go('/workers/gone')
   await page.getByText('No such worker: gone').waitFor()
+})
+
+test('a hidden group does not look like a missing one', async () => {
+  const { page } = await show({
+    at: '/queues/mail',
+    redact: (value) => (value === 'ada@example.org' ? '***' : value),
+    async fill(mill) {
+      const mail = defineJob('mail', { queue: 'mail' })
+      for (const group of ['acme', 'ada@example.org'])
+        await mill.enqueue(mail, undefined, { group })
+    },
+  })
+  await page.getByText('Groups with hidden names are not listed.').waitFor()
+  expect(await page.locator('.next-jobs').innerText()).toContain('hidden')
 })
 
 test('the audit log shows old and new values, and tells declared limits from an override', async () => {

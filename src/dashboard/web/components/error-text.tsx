@@ -11,9 +11,11 @@ export function ErrorText({ error, isOpen }: { error: RunErrorResponse; isOpen: 
   const line = shortMessage(messageLine(error.message))
   // A stack has only the start of a long message.
   const isShown = error.message === line || error.stack?.includes(error.message) === true
+  // `redact` may replace the message and the stack with the same word.
+  const stack = error.stack === error.message ? null : error.stack
   return (
     <>
-      {error.stack === null || error.stack === '' ? (
+      {stack === null || stack === '' ? (
         <p class="error">
           {text} <ErrorFields of={error} />
         </p>
@@ -23,7 +25,7 @@ export function ErrorText({ error, isOpen }: { error: RunErrorResponse; isOpen: 
             {error.name}: {line} <ErrorFields of={error} />
           </summary>
           {isShown ? null : <pre tabIndex={0}>{error.message}</pre>}
-          <Stack text={restOf(error.stack, text)} />
+          <Stack text={restOf(stack, text)} />
         </details>
       )}
       <Causes of={error} />

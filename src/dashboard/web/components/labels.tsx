@@ -14,6 +14,12 @@ export function Name({ children }: { children: string }): VNode {
   )
 }
 
+/** A job's group. Null: it is hidden, which must not look like having none. */
+export function GroupName({ of }: { of: string | null | undefined }): VNode | null {
+  if (of === undefined) return null
+  return of === null ? <span class="faint">hidden</span> : <Name>{of}</Name>
+}
+
 /** A number. Zeros are dimmed, so that other values stand out. */
 export function Count({ of }: { of: number | CountResponse }): VNode {
   const count = typeof of === 'number' ? { value: of, exact: true } : of

@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { JobRowResponse } from '../../../api-types/jobs.ts'
 import { Table } from '../../components/table.tsx'
 import { RelativeTime, Moment, Since } from '../../components/time.tsx'
-import { Name, State } from '../../components/labels.tsx'
+import { GroupName, Name, State } from '../../components/labels.tsx'
 import { NameLink } from '../../components/link.tsx'
 import { durationText } from '../../format/duration.ts'
 import { statusOf } from '../../format/states.ts'
@@ -103,7 +103,11 @@ export function JobRows(props: JobRowsProps): VNode {
           <td class="w">
             <Name>{job.queue}</Name>
           </td>
-          {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
+          {hasGroups ? (
+            <td class="w">
+              <GroupName of={job.group} />
+            </td>
+          ) : null}
           <td class="at">
             <Moment at={job.createdAt} />
             <span class="faint">

@@ -46,9 +46,12 @@ export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () 
       isDisabled={error !== null}
     >
       <p class="dim">
-        It has the options of this job, is due now, and takes its turn among the jobs of its dedup
-        key. By default, a copy of an outbox message waits behind the messages of its key. Fields
-        that you do not change keep their stored values, also hidden ones.
+        It is due now, and has the options of this job. If the dashboard has the kind's definition,
+        it computes them again from an edited input.{' '}
+        {job.messageOrder === undefined
+          ? 'The copy takes its turn among the jobs of its dedup key.'
+          : 'By default, the copy waits behind the messages of its key.'}{' '}
+        Fields that you do not change keep their stored values, also hidden ones.
       </p>
       <p>
         A copy is a new job with new idempotency keys. It repeats all the work, including completed

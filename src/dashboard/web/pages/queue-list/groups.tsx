@@ -16,10 +16,12 @@ interface GroupsProps {
   readonly perGroup: LimitsResponse
   /** The name at which the list starts at first. Empty: at the beginning. */
   readonly start: string
+  /** The queue is known to have a group whose name is hidden. The server lists no such group. */
+  readonly hasHidden: boolean
 }
 
 /** The groups of a queue, a page at a time, the largest backlog first. Renders nothing if the queue has none. */
-export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
+export function Groups({ queue, perGroup, start, hasHidden }: GroupsProps): VNode | null {
   // `cursors` leads from the name `from` to the current page. Null until the viewer moves in the list.
   const [position, move] = useState<{ from: string; cursors: readonly string[] } | null>(null)
   const [text, setText] = useState(start)
@@ -39,7 +41,7 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
   const mayOperate = useMayOperate()
   const { groups = [], next = null } = query.data ?? {}
   const isUntouched = position === null && start === ''
-  if (isUntouched && groups.length === 0 && query.error === null) return null
+  if (isUntouched && !hasHidden && groups.length === 0 && query.error === null) return null
   const isMissing = from !== '' && !cursor && groups.length > 0 && groups[0]?.group !== from
   const find = (event: Event): void => {
     event.preventDefault()
@@ -75,14 +77,15 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
       </div>
       {isMissing ? (
         <p class="lead">
-          No such group: <bdi>{from}</bdi> has no unfinished jobs or settings. These groups follow
-          it.
+          Not listed: <bdi>{from}</bdi> has no unfinished jobs or settings, or its name is hidden.
+          These groups follow it.
         </p>
       ) : null}
       {groups.length === 0 && (query.data ?? query.error) !== null ? (
         query.error === null && (
           <Empty>
-            No {from === '' && !cursor ? '' : 'further '}group has unfinished jobs or settings.
+            No {from === '' && !cursor ? '' : 'further '}group with a visible name has unfinished
+            jobs or settings.
           </Empty>
         )
       ) : (
@@ -107,6 +110,7 @@ export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
           </Table>
         </Now.Provider>
       )}
+      {hasHidden ? <p class="list-end dim">Groups with hidden names are not listed.</p> : null}
       {next === null && position === null ? null : (
         // A disabled button would lose the focus.
         <div class="actions">

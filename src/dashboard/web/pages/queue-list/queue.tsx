@@ -15,7 +15,7 @@ import { Charts } from '../../components/charts/charts.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty, EmptyPage, Table } from '../../components/table.tsx'
 import { Moment, Since } from '../../components/time.tsx'
-import { Name } from '../../components/labels.tsx'
+import { GroupName } from '../../components/labels.tsx'
 import { Link, NameLink } from '../../components/link.tsx'
 import { refetchAll, useQuery } from '../../store/use-query.ts'
 import { session, useMayOperate } from '../../store/session.ts'
@@ -69,6 +69,7 @@ function QueueDetails({ queue, group, isKnown }: QueueProps & { isKnown: boolean
   const hasOnlyStopped = kinds.some(({ due, oldestDueAt }) => due.value > 0 && oldestDueAt === null)
   const hasActions = data !== null && (isKnown || settings !== undefined)
   const jobs = next.data?.jobs ?? []
+  const hasHiddenGroups = jobs.some((job) => job.group === null)
   return (
     <Page
       title={`Queue ${queue}`}
@@ -101,8 +102,9 @@ function QueueDetails({ queue, group, isKnown }: QueueProps & { isKnown: boolean
           queue={queue}
           perGroup={limits?.effective.perGroup ?? {}}
           start={group}
+          hasHidden={hasHiddenGroups}
         />
-      ) : jobs.some((job) => job.group === null) ? (
+      ) : hasHiddenGroups ? (
         <section>
           <h2>Groups</h2>
           <p class="dim">You do not have permission to see groups.</p>
@@ -259,7 +261,11 @@ function NextRows({
           <td class="k">
             <NameLink page="jobs" of={job.id} isRow name={job.kind} />
           </td>
-          {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
+          {hasGroups ? (
+            <td class="w">
+              <GroupName of={job.group} />
+            </td>
+          ) : null}
           <td class="w">{job.dueAt === null ? null : <Moment at={job.dueAt} />}</td>
           <td class="n">{job.dueAt === null ? null : <Since at={job.dueAt} />}</td>
           <td class="n w">{job.priority}</td>
