@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isRecord } from '../../core/objects.ts'
-import { InvalidOptionError } from '../../errors.ts'
+import { HttpError } from '../http-error.ts'
 
 /** The same place in the stored input, in the input that the operator saw, and in the edited one. */
 interface Place {
@@ -20,7 +20,7 @@ interface Edit {
 
 /**
  * Applies an operator's changes of a redacted input to the stored one, so that nothing that came from `redact` is stored. All are
- * JSON texts. Throws `InvalidOptionError` if a change cannot be told from a mask.
+ * JSON texts. Throws if a change cannot be told from a mask.
  */
 export function applyEdit(texts: Readonly<Record<'stored' | 'shown' | 'edited', string>>): string {
   if (texts.stored === texts.shown) return texts.edited
@@ -57,12 +57,9 @@ function merge(place: Place, edit: Edit): unknown {
   return edited
 }
 
-function refusal({ path, edited = null }: Place): InvalidOptionError {
-  return new InvalidOptionError(
-    path,
-    JSON.parse(JSON.stringify(edited)),
-    'the dashboard hides a part of this input, and your edit may contain its mask, or move it. Change one object at a time, and leave hidden values as they are shown or replace them. Otherwise enqueue a new job.',
-  )
+function refusal({ path }: Place): HttpError {
+  const message = `The dashboard hides a part of this input, and your edit may contain its mask, or move it: see ${path}. Change one object at a time, and leave hidden values as they are shown or replace them. Otherwise enqueue a new job.`
+  return new HttpError(400, 'INVALID_INPUT', message)
 }
 
 /** Two such objects may have been swapped, and would get each other's hidden values. */
