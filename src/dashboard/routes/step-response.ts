@@ -99,6 +99,9 @@ function valueOf(
 }
 
 function countsOf({ value }: JobStep): CallCounts | null {
+  if (!(value instanceof JsonText)) return null
+  // Beside the counts, the value has a flag for the worker.
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- callMany records its counts
-  return value instanceof JsonText ? (value.toJSON() as CallCounts) : null
+  const { completed, dead, cancelled } = value.toJSON() as CallCounts
+  return { completed, dead, cancelled }
 }

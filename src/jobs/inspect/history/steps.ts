@@ -110,7 +110,8 @@ export function listJobSteps(
 
 function stepOf(row: ListedStepRow, isText: boolean): JobStep {
   const { entry, name, type, outcome, run, child } = row
-  const value = valueOf(row)
+  const value =
+    outcome === 'completed' && unstoredReason(row.value) === undefined ? row.value : null
   const unfinished = { value: row.unfinished, exact: !row.has_more }
   return {
     entry,
@@ -129,14 +130,6 @@ function stepOf(row: ListedStepRow, isText: boolean): JobStep {
     child,
     children: type === 'call-many' ? { started: row.children ?? 0, unfinished } : null,
   }
-}
-
-function valueOf({ type, outcome, value }: ListedStepRow): string | null {
-  if (outcome !== 'completed' || value === null || unstoredReason(value) !== undefined) return null
-  if (type !== 'call-many') return value
-  // Beside the counts, the row has a flag that only the worker reads.
-  const { completed, dead, cancelled } = documentOf<Readonly<Record<string, number>>>(value)
-  return JSON.stringify({ completed, dead, cancelled })
 }
 
 function attemptsOf(text: string): readonly FailedAttempt[] {
