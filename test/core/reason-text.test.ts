@@ -29,7 +29,7 @@ test.each<readonly [what: string, reason: ExplainReason, shown: string]>([
   [
     'the error of a refused run',
     { code: 'refused', mistake: 'same-id', error: SECRET, isRepeatable: true, command: 'millrace' },
-    'hidden error',
+    'waits for corrected code',
   ],
   ['a step', suspendedIn({ name: SECRET }), 'hidden step'],
   ['a signal', suspendedIn({ name: 'inbox', signals: [SECRET] }), 'hidden step'],
