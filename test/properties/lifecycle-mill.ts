@@ -107,8 +107,13 @@ function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
         return null
       case 'cancel':
         return mill.jobs.cancel(toSelector(action.target), { ...DECISION, force: action.force })
-      case 'redrive':
-        return mill.jobs.retry(toSelector(action.target))
+      case 'redrive': {
+        // The model supersedes a job at its claim, and does not predict that.
+        const { superseded: _predicted, ...result } = await mill.jobs.retry(
+          toSelector(action.target),
+        )
+        return result
+      }
       case 'reschedule':
         return mill.jobs.reschedule(toSelector(action.target), changesOf(action))
       case 'pause':

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { messageOf } from '../../core/error-message.ts'
 import { isRecord } from '../../core/objects.ts'
 import { HttpError } from '../http-error.ts'
 
@@ -24,7 +25,7 @@ interface Edit {
  */
 export function applyEdit(texts: Readonly<Record<'stored' | 'shown' | 'edited', string>>): string {
   if (texts.stored === texts.shown) return texts.edited
-  const [stored, shown, edited] = [texts.stored, texts.shown, texts.edited].map(parse)
+  const [stored, shown, edited] = [parse(texts.stored), parse(texts.shown), parseEdit(texts.edited)]
   const root = { path: 'input', stored, shown, edited }
   const edit: Edit = { masks: masksOf(stored, shown), added: [], removesHidden: false }
   const merged = merge(root, edit)
@@ -153,6 +154,14 @@ function isContainer(value: unknown): value is object {
 
 function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return isRecord(value) && !JSON.isRawJSON(value)
+}
+
+function parseEdit(json: string): unknown {
+  try {
+    return parse(json)
+  } catch (error) {
+    throw new HttpError(400, 'INVALID_INPUT', `The input is not valid JSON: ${messageOf(error)}`)
+  }
 }
 
 /** Numbers keep their text, because JavaScript would round an id with many digits. */
