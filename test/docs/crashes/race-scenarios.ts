@@ -156,7 +156,9 @@ function creditScenario(library: string, text: string): LibraryScenario {
       await sql`update accounts set balance = 1000`
       const code = load({ sql })
       for (const cents of [500, 30]) await mill.enqueue(code.get('credit'), { account: 7, cents })
-      await finish(mill, code.handlers())
+      // The guide enqueues a receipt, and shows no handler for it.
+      const receipt = defineJob('mail-receipt', { input: typed<unknown>() })
+      await finish(mill, [...code.handlers(), defineHandlers().handle(receipt, () => undefined)])
       expect(await sql`select balance from accounts`).toEqual([{ balance: 1530 }])
     },
   }
