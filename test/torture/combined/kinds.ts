@@ -70,6 +70,7 @@ export const LEASE_MS = 4_000
 export const TIMEOUT_MS = 2_000
 export const GRACE_MS = 1_500
 export const BACKOFF_MS = 300
+export const DEBOUNCE_MS = 100
 export const RATE_INTERVAL_MS = 100
 export const MERGED_COST = 20
 export const BATCH_SIZE = 8
@@ -126,7 +127,7 @@ const DEDUP = {
   keep: { dedup: key, merge: 'keep' },
   merge: { dedup: key, merge },
   independent: { dedup: key, merge: 'independent' },
-  debounce: { dedup: { key, debounce: 100 } },
+  debounce: { dedup: { key, debounce: DEBOUNCE_MS } },
   throttle: { dedup: { key, throttle: '1h' } },
   live: { dedup: { key, scope: 'live' } },
   rerun: { dedup: { key, scope: 'live', rerun: true } },

@@ -13,7 +13,7 @@ import {
   runsOf,
 } from '../history.ts'
 import type { History, ObservedJob, Rule } from '../history.ts'
-import { BACKOFF_MS, isLive, isRetriedById, PROVIDER_ERROR } from '../kinds.ts'
+import { BACKOFF_MS, DEBOUNCE_MS, isLive, isRetriedById, PROVIDER_ERROR } from '../kinds.ts'
 import { only } from '../log.ts'
 
 export const REPLACING: ReadonlySet<string> = new Set(['replace', 'debounce', 'live', 'rerun'])
@@ -144,7 +144,12 @@ export const KEY_RULES: Readonly<Record<string, Rule>> = {
           isBefore(second, only(run.facts, 'exposed')[0]) &&
           !isBefore(only(run.facts, 'aborted')[0], second),
       )
-      const isSerial = isLive(trial) || ['group-1', 'queue-1'].includes(trial.limit)
+      // A debounced job that has become due is claimed, and then returned. A call in between finds no pending job.
+      const mayBeClaimed =
+        trial.dedup === 'debounce' &&
+        second.at - Math.min(first.since, second.since) >= DEBOUNCE_MS - 1
+      const isSerial =
+        (isLive(trial) && !mayBeClaimed) || ['group-1', 'queue-1'].includes(trial.limit)
       const mustMerge =
         trial.dedup === 'record' ||
         (trial.dedup === 'throttle' && isThrottled && !has(history, 'retrying')) ||
