@@ -21,7 +21,10 @@ export function emitSettled(events: JobEvents | undefined, rows: readonly Settle
     // A job that is returned unstarted had no `started` event either.
     const hadRun = row.ranMs !== undefined || row.update?.unstarted_claim === undefined
     if (hadRun) events.emit(EVENTS[row.outcome], row)
-    else if (row.outcome === 'cancelled') events.emit('cancelled', { ...row, run: row.run - 1 })
+    else if (row.outcome === 'cancelled') {
+      // Without a worker, because the event is not about a run.
+      events.emit('cancelled', { id: row.id, kind: row.kind, queue: row.queue, run: row.run - 1 })
+    }
   }
 }
 

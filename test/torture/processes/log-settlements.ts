@@ -10,8 +10,6 @@ export function logSettlements(emit: FactLog, worker: string): () => void {
   function onMessage(message: unknown): void {
     if (!isJobEvent(message) || message.worker !== worker || !SETTLED.has(message.event)) return
     const { id: job, run, event: outcome } = message
-    // A job that is cancelled before its first run has no run to record.
-    if (run === 0) return
     emit({ what: 'settled', job, run, worker, outcome, applied: true })
   }
   subscribe('millrace:job', onMessage)

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
+import { watchJobEvents } from '../../support/job-events.ts'
 import { manualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
@@ -55,6 +56,7 @@ test('a prefetched job is dropped within 25 ms of its cancel', async () => {
     )
     return rows[0]?.job_id
   })
+  using watched = watchJobEvents(bench.schema)
   await mill.jobs.cancel(id)
 
   // Twice at most, because a read may have been in flight during the first.
@@ -63,4 +65,6 @@ test('a prefetched job is dropped within 25 ms of its cancel', async () => {
   await until(isCancelled, { ms: 1_000 }).catch(() => clock.advance(25))
   await until(isCancelled)
   expect(ran).not.toContain(id)
+  const event = await until(() => watched.all.find((each) => each.id === id))
+  expect(event).toMatchObject({ event: 'cancelled', run: 0, worker: null })
 })
