@@ -1,15 +1,22 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess, ForkOptions } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { contenderName, SYSTEMS } from './contenders.ts'
+import { contenderName, libraryOf, SYSTEMS } from './contenders.ts'
 import type { Contender } from './contenders.ts'
 
 const PROGRAM = fileURLToPath(new URL('child.mjs', import.meta.url))
 
+type CommonTask = 'bulk' | 'singles' | 'drain' | 'latency' | 'produce' | 'consume' | 'idle'
+type OwnTask = 'contendedLock' | 'millTests' | 'crashCases'
+
+export type JobShape = 'realistic' | 'keyed'
+
 export interface ChildTask {
   readonly contender: Contender
   readonly url: string
-  readonly task: 'bulk' | 'singles' | 'drain' | 'latency' | 'produce' | 'consume' | 'idle'
+  readonly task: CommonTask | OwnTask
+  /** Default: jobs with two small fields. */
+  readonly shape?: JobShape | undefined
   readonly options: Readonly<Record<string, number>>
 }
 
@@ -31,9 +38,17 @@ export type AtMark = (mark: Mark) => Promise<void>
 
 /** Runs one task in a fresh process, which ends with it. */
 export function startChild(spec: ChildTask, atMark: AtMark = async () => {}): Child {
-  const { contender, url, task, options } = spec
+  const { contender, url, task, shape, options } = spec
   const { module } = SYSTEMS[contender.system]
-  const values = { module, mode: contender.mode, url, task, options }
+  const values = {
+    module,
+    mode: contender.mode,
+    library: libraryOf(contender),
+    url,
+    task,
+    shape,
+    options,
+  }
   return startProcess({ what: `${contenderName(contender)}, ${task}`, values }, atMark)
 }
 

@@ -2,9 +2,10 @@
 // contender's alone. It is plain JavaScript on published packages, so that no loader or compiler of the
 // bench is measured. The parent reads the server's figures at both ends of the window.
 import { once } from 'node:events'
+import { loadShape } from '../peers/job-shapes.mjs'
 
 /**
- * What a contender's module returns from `open({ url, mode })`. `data` is `{ number, at }`.
+ * What a contender's module returns from `open({ url, mode, shape })`. `data` comes from the shape.
  *
  * @typedef {object} Contender
  * @property {(data: object) => Promise<unknown>} enqueue One job, committed when it resolves.
@@ -15,7 +16,9 @@ import { once } from 'node:events'
  * @property {() => Promise<void>} close
  */
 
-const { module, mode, url, task, options, taskModule = './tasks.mjs' } = JSON.parse(process.argv[2])
+const values = JSON.parse(process.argv[2])
+const { module, library, mode, url, task, options, taskModule = './tasks.mjs' } = values
+const shape = await loadShape(values.shape)
 const { tasks } = await import(taskModule)
 
 // The child ends with its parent.
@@ -57,8 +60,8 @@ const measured = {
 }
 
 const { open } = await import(module)
-const contender = await open({ url, mode, options })
-const result = await tasks[task](contender, options, measured)
+const contender = await open({ url, mode, library, shape, options })
+const result = await tasks[task](contender, { shape, ...options }, measured)
 // The highest value so far, as counted by the system.
 const rssBytes = process.resourceUsage().maxRSS * 1_024
 process.send({ result: { ...result, nodeMs, rssBytes } })

@@ -8,7 +8,7 @@ import { installPeers } from './install.ts'
 import type { CompareOptions } from './options.ts'
 import { runComparison, SHARE } from './run.ts'
 import type { Sample } from './samples.ts'
-import { environmentText, tablesText } from './tables.ts'
+import { environmentText, tablesText, unstableMeasurements } from './tables.ts'
 
 /**
  * `npm run bench -- peers` and `-- limit`: the same jobs on the same server for Millrace and for
@@ -25,11 +25,11 @@ export async function benchCompare(options: CompareOptions): Promise<void> {
       failure(what, error) {
         failures.push(`${what}: ${error instanceof Error ? error.message : String(error)}`)
         process.stderr.write(`failed: ${failures.at(-1)}\n`)
-        process.exitCode = 1
       },
     })
     const goals = GOALS.map((goal) => ({ ...goal, measured: goal.measure(samples) }))
-    failures.push(...enforceCountGuards(goals))
+    failures.push(...enforceCountGuards(goals), ...unstableMeasurements(samples))
+    if (failures.length > 0) process.exitCode = 1
     const text = options.json
       ? JSON.stringify({ environment, options, samples, failures })
       : [
@@ -49,6 +49,7 @@ export async function benchCompare(options: CompareOptions): Promise<void> {
 const NOTES = `### How it was measured
 
 - V8 compiles in the first seconds of a process, on a thread that takes a processor from the server. So a drain first runs as many jobs as it times, a bulk writes its first fifth before the clock starts, and callers, also those whose jobs' waits are measured, call for five seconds. The drain with defaults begins cold.
+- The tables are analyzed after they are filled.
 - A drain's rate is that of the jobs between two handler calls. CPU is from before the worker starts until it has stopped, so that the last record counts.
 - The server has huge pages where this process may reserve them (root, on Linux), and gives them back at the end: see huge_pages above.
 - Configurations are in bench/compare/millrace.mjs, bench/peers/*.mjs and bench/limit/bare-loop.mjs. graphile-worker keeps no completed jobs; pg-boss keeps it and has one handler call per batch; BullMQ keeps it in memory, and a crash of its Redis loses what it acknowledged.
@@ -63,7 +64,7 @@ function headerLines(options: CompareOptions): readonly string[] {
   return [
     ...redis,
     versionsLine(options),
-    `${jobs} no-op jobs of { number, at }, one worker process, a fresh process and database for each measurement, in turns; rounds: ${rounds}`,
+    `${jobs} jobs in a drain, one worker process, a fresh process and database for each measurement, in turns; rounds: ${rounds}`,
   ]
 }
 

@@ -1,3 +1,6 @@
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+
 /**
  * A system in one of its configurations. `best`: for a backlog. `lean`: the same, without keeping
  * completed jobs. `steady`: for a constant load. `prompt`: for single jobs. `concurrent`: 24 runs
@@ -7,6 +10,8 @@
 export interface Contender {
   readonly system: System
   readonly mode: Mode
+  /** For Millrace: the path of another built checkout. */
+  readonly checkout?: string
 }
 
 export type System = (typeof SYSTEM_NAMES)[number]
@@ -77,6 +82,13 @@ export function contenderIn(system: System, mode: Mode): Contender {
   return { system, mode: SYSTEMS[system].modes.includes(mode) ? mode : 'best' }
 }
 
-export function contenderName({ system, mode }: Contender): string {
-  return `${system} ${mode}`
+export function contenderName({ system, mode, checkout }: Contender): string {
+  return `${checkout === undefined ? system : 'before'} ${mode}`
+}
+
+/** The file URL of the build of Millrace that it runs. */
+export function libraryOf({ checkout }: Contender): string {
+  return checkout === undefined
+    ? at('../dist/index.js')
+    : pathToFileURL(resolve(checkout, 'dist/index.js')).href
 }

@@ -74,6 +74,24 @@ export const GOALS: readonly Goal[] = [
     measure: ratio('drain', 'rate', 'bullmq'),
   },
   {
+    what: 'drain of realistic jobs',
+    against: 'best PostgreSQL peer',
+    bound: atLeast(2),
+    measure: againstBest('drain realistic', 'postgres'),
+  },
+  {
+    what: 'drain with keys',
+    against: 'best PostgreSQL peer',
+    bound: atLeast(2),
+    measure: againstBest('drain keyed', 'postgres'),
+  },
+  {
+    what: 'import and one enqueue, time',
+    against: 'graphile-worker',
+    bound: atMost(1),
+    measure: ratio('start', 'ms', 'graphile-worker'),
+  },
+  {
     what: 'CPU per job, node + server',
     against: 'graphile-worker best',
     bound: atMost(0.75),

@@ -1,5 +1,4 @@
 // Millrace as a contender, over the built package.
-import { defineJob, open as openMill, typed } from 'millrace'
 import { inBatches } from '../peers/in-batches.mjs'
 
 // In two calls at once, as for the others. Larger calls are not faster.
@@ -17,16 +16,29 @@ const MODES = {
   apart: { isApart: true },
 }
 
-export async function open({ url, mode }) {
+export async function open({ url, mode, shape, library: libraryUrl }) {
+  const library = await import(libraryUrl)
+  const { defineJob, open: openMill, typed } = library
   const { worker: workerOptions = {}, kind: kindOptions = {}, isApart = false } = MODES[mode]
-  const noop = defineJob('noop', { input: typed(), ...kindOptions })
+  const noop = defineJob('noop', {
+    input: typed(),
+    ...shape.schemas,
+    dedup: shape.keyOf,
+    ...kindOptions,
+  })
   const mill = await openMill(url, { migrate: 'auto' })
   const ofWorker = isApart ? await openMill(url) : mill
   return {
+    mill,
+    library,
+    importTesting: () => import(new URL('testing/index.js', libraryUrl).href),
     enqueue: (data) => mill.enqueue(noop, data),
     enqueueMany: (list) => inBatches(list, BATCH, (some) => mill.enqueueMany(noop, some)),
     async work(onJob) {
-      const worker = ofWorker.worker(workerOptions).handle(noop, (data) => onJob(data))
+      const worker = ofWorker.worker(workerOptions).handle(noop, (data) => {
+        onJob(data)
+        return shape.resultOf(data)
+      })
       await worker.start()
       return () => worker.stop()
     },

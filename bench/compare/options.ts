@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { SYSTEM_NAMES } from './contenders.ts'
 import type { System } from './contenders.ts'
@@ -5,6 +7,8 @@ import type { System } from './contenders.ts'
 export interface CompareOptions {
   readonly systems: readonly System[]
   readonly parts: readonly Part[]
+  /** Another built checkout of Millrace, which takes turns with the systems. */
+  readonly before: string | undefined
   /** How many jobs a drain has; enqueueing scales with it. */
   readonly jobs: number
   readonly rounds: number
@@ -18,28 +22,24 @@ export interface CompareOptions {
 }
 
 /** The values of --only. */
-export type Part =
-  | 'enqueue'
-  | 'drain'
-  | 'lean'
-  | 'defaults'
-  | 'latency'
-  | 'steady'
-  | 'backlog'
-  | 'snapshot'
-  | 'idle'
+export type Part = (typeof PARTS)[number]
 
-export const PARTS: readonly Part[] = [
+export const PARTS = [
   'enqueue',
   'drain',
+  'realistic',
+  'keyed',
   'lean',
   'defaults',
   'latency',
+  'start',
+  'lock',
+  'tests',
   'steady',
   'backlog',
   'snapshot',
   'idle',
-]
+] as const
 const LIMIT_PARTS: readonly Part[] = ['enqueue', 'drain', 'latency']
 
 export const COMPARE_USAGE: string = `usage: npm run bench -- peers [options]    against graphile-worker, pg-boss and BullMQ
@@ -48,8 +48,9 @@ export const COMPARE_USAGE: string = `usage: npm run bench -- peers [options]   
   --peers <name,name>     of ${SYSTEM_NAMES.join(', ')}
   --only <part,part>      of ${PARTS.join(', ')}
                           (all; limit: ${LIMIT_PARTS.join(', ')})
+  --before <path>         a built checkout, which runs as "before"
   --jobs <n>              jobs in a drain (100000); below that batches of 5000 blur the rates
-  --rounds <n>            of enqueue, drain, lean, defaults, latency; medians are shown (5)
+  --rounds <n>            of all parts but the last four; medians are shown (5)
   --minutes <n>           how long steady and snapshot last, once each (5)
   --rate <n>              jobs a second of these two (70 % of what each contender can do)
   --backlog <n>           jobs that wait in backlog (1000000)
@@ -71,6 +72,7 @@ export function parseCompareOptions(
     options: {
       peers: { type: 'string', default: systems.join(',') },
       only: { type: 'string', default: (isLimit ? LIMIT_PARTS : PARTS).join(',') },
+      before: { type: 'string' },
       jobs: { type: 'string', default: '100000' },
       rounds: { type: 'string', default: '5' },
       minutes: { type: 'string', default: '5' },
@@ -85,6 +87,7 @@ export function parseCompareOptions(
   return {
     systems: parseChoices('--peers', values.peers, SYSTEM_NAMES),
     parts,
+    before: values.before === undefined ? undefined : parseCheckout(values.before),
     jobs: parseCount('--jobs', values.jobs),
     rounds: parseCount('--rounds', values.rounds),
     minutes: parsePositive('--minutes', values.minutes),
@@ -101,6 +104,13 @@ function requireRates(parts: readonly Part[], raw: string): void {
   if (!isSteady || (parts.includes('enqueue') && parts.includes('drain'))) return
   throw new RangeError(
     `--only got "${raw}": add enqueue and drain, which determine the rate of a steady load, or pass --rate`,
+  )
+}
+
+export function parseCheckout(path: string): string {
+  if (existsSync(join(path, 'dist/index.js'))) return path
+  throw new RangeError(
+    `--before got "${path}", which has no dist/index.js: run npm run build there`,
   )
 }
 

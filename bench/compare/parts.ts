@@ -1,5 +1,5 @@
 import { contenderIn, SYSTEMS } from './contenders.ts'
-import type { Contender, Mode } from './contenders.ts'
+import type { Contender, Mode, System } from './contenders.ts'
 import type { CompareOptions, Part } from './options.ts'
 
 /** Takes minutes, so it runs only once. */
@@ -13,23 +13,38 @@ export function isShort(part: Part): boolean {
 
 /** The contenders of this part, each in its best configuration for it. */
 export function contendersOf(part: Part, options: CompareOptions): readonly Contender[] {
-  const systems = POSTGRES_ONLY.has(part)
-    ? options.systems.filter((system) => SYSTEMS[system].store === 'postgres')
-    : options.systems
+  const systems = options.systems.filter((system) => takesPart(system, part))
   const inModes = MODES[part].flatMap((mode) =>
     systems
       .map((system) => contenderIn(system, mode))
       .filter((contender) => contender.mode === mode || !STRICT_PARTS.has(part)),
   )
   const extra = EXTRA_CONTENDERS[part] ?? []
-  return [...inModes, ...extra.filter(({ system }) => systems.includes(system))]
+  const all = [...inModes, ...extra.filter(({ system }) => systems.includes(system))]
+  const { before: checkout } = options
+  return all.flatMap((each) =>
+    each.system === 'millrace' && checkout !== undefined ? [each, { ...each, checkout }] : [each],
+  )
 }
+
+function takesPart(system: System, part: Part): boolean {
+  if (MILLRACE_ONLY.has(part)) return system === 'millrace'
+  if (system === 'bare-loop' && ['realistic', 'keyed', 'start'].includes(part)) return false
+  return SYSTEMS[system].store === 'postgres' || !POSTGRES_ONLY.has(part)
+}
+
+const MILLRACE_ONLY: ReadonlySet<Part> = new Set(['lock', 'tests'])
 
 const LONG_PARTS: ReadonlySet<Part> = new Set(['steady', 'backlog', 'snapshot', 'idle'])
 
 const MODES: Readonly<Record<Part, readonly Mode[]>> = {
   enqueue: ['best'],
   drain: ['best'],
+  realistic: ['best'],
+  keyed: ['best'],
+  start: ['best'],
+  lock: ['best'],
+  tests: ['best'],
   lean: ['lean'],
   defaults: ['defaults', 'concurrent'],
   latency: ['prompt'],

@@ -8,6 +8,8 @@ import type { DrainSize } from './phases/drain.ts'
 import { measureEnqueue } from './phases/enqueue.ts'
 import { measureIdle } from './phases/idle.ts'
 import { measureLatency } from './phases/latency.ts'
+import { measureLock, measureTests } from './phases/own.ts'
+import { measureStart } from './phases/start.ts'
 import { measureSteady } from './phases/steady.ts'
 import { medianOf } from './samples.ts'
 import type { Figures, Phase, Sample } from './samples.ts'
@@ -79,6 +81,19 @@ async function measure(
     }
     case 'drain':
       return one('drain', await measureDrain(server, contender, allOf(jobs)))
+    case 'realistic':
+      return one('drain realistic', await measureDrain(server, contender, realisticOf(jobs)))
+    case 'keyed':
+      return one('drain keyed', await measureDrain(server, contender, keyedOf(jobs)))
+    case 'start':
+      return one('start', await measureStart(server, contender))
+    case 'lock':
+      return one('lock', await measureLock(server, contender))
+    case 'tests':
+      return [
+        ...one('test', await measureTests(server, contender, 'millTests')),
+        ...one('crash case', await measureTests(server, contender, 'crashCases')),
+      ]
     case 'lean':
       return one('drain lean', await measureDrain(server, contender, allOf(jobs)))
     case 'defaults':
@@ -114,6 +129,13 @@ function allOf(jobs: number): DrainSize {
   const warmUp = Math.floor(jobs * WARM_UP_SHARE)
   return { waiting: jobs + warmUp, warmUp, drained: jobs, limitMs: LIMIT_MS }
 }
+
+// Half as many, because the producer holds them all in memory.
+const realisticOf = (jobs: number): DrainSize => ({
+  ...allOf(Math.ceil(jobs / 2)),
+  shape: 'realistic',
+})
+const keyedOf = (jobs: number): DrainSize => ({ ...allOf(jobs), shape: 'keyed' })
 
 const defaultsOf = (jobs: number): DrainSize => ({
   waiting: jobs,

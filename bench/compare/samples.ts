@@ -14,6 +14,8 @@ export type Phase =
   | 'in flight'
   | 'bulk'
   | 'drain'
+  | 'drain realistic'
+  | 'drain keyed'
   | 'drain lean'
   | 'drain defaults'
   | 'latency'
@@ -21,10 +23,15 @@ export type Phase =
   | 'backlog'
   | 'snapshot'
   | 'idle'
+  | 'start'
+  | 'lock'
+  | 'test'
+  | 'crash case'
 
 /** Rates are in jobs per second, waits in milliseconds, and CPU time in microseconds per job. */
 export type Figure =
   | 'rate'
+  | 'ms'
   | 'p50'
   | 'p99'
   | 'early'
@@ -40,16 +47,30 @@ export type Figure =
 
 export type Figures = Readonly<Partial<Record<Figure, number | null>>>
 
+interface Selector {
+  readonly phase: Phase
+  readonly contender: Contender | string
+}
+
+/** The value of each round. */
+export function valuesOf(
+  samples: readonly Sample[],
+  { phase, contender }: Selector,
+  figure: Figure,
+): readonly number[] {
+  const name = typeof contender === 'string' ? contender : contenderName(contender)
+  return samples
+    .filter((sample) => sample.phase === phase && sample.contender === name)
+    .flatMap(({ figures }) => figures[figure] ?? [])
+}
+
 /** The median of the measured values, or null if there are none. */
 export function medianOf(
   samples: readonly Sample[],
-  { phase, contender }: { readonly phase: Phase; readonly contender: Contender | string },
+  selector: Selector,
   figure: Figure,
 ): number | null {
-  const name = typeof contender === 'string' ? contender : contenderName(contender)
-  const values = samples
-    .filter((sample) => sample.phase === phase && sample.contender === name)
-    .flatMap(({ figures }) => figures[figure] ?? [])
+  const values = valuesOf(samples, selector, figure)
   return values.length === 0 ? null : median(values)
 }
 

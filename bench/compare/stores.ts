@@ -12,6 +12,8 @@ export interface Store {
   usage(): Promise<StoreUsage>
   /** Rows that are dead and not yet cleaned up, in all tables. */
   deadRows(): Promise<number | null>
+  /** Collects statistics, so that a plan does not depend on when autovacuum arrives. */
+  analyze(): Promise<void>
   close(): Promise<void>
 }
 
@@ -39,6 +41,7 @@ export async function createPostgresStore(server: TestServer, template?: Store):
     url,
     usage: async () => ({ cpuMs: serverCpuMs(server.pid), walBytes: await walBytes(server) }),
     deadRows: () => numberOf(url, DEAD_ROWS),
+    analyze: async () => void (await runSql(url, 'analyze')),
     close: async () => {
       await runSql(server.url(), `drop database ${name} with (force)`)
     },
@@ -51,6 +54,7 @@ export async function createRedisStore(): Promise<Store> {
     url: redis.url,
     usage: () => Promise.resolve({ cpuMs: serverCpuMs(redis.pid), walBytes: null }),
     deadRows: () => Promise.resolve(null),
+    analyze: () => Promise.resolve(),
     close: () => redis.close(),
   }
 }

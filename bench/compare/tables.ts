@@ -1,5 +1,6 @@
 import type { Environment } from '../environment.ts'
-import { contendersIn, medianOf } from './samples.ts'
+import { spreadFailures, spreadOf } from '../spread.ts'
+import { contendersIn, medianOf, valuesOf } from './samples.ts'
 import type { Figure, Phase, Sample } from './samples.ts'
 
 /** Markdown, a table per phase: medians, and Millrace's best configuration against each line. */
@@ -8,6 +9,15 @@ export function tablesText(samples: readonly Sample[]): string {
     const names = contendersIn(samples, phase)
     return names.length === 0 ? [] : [tableText(samples, { phase, ...layout }, names)]
   }).join('\n\n')
+}
+
+/** The measurements whose main figure differs widely between rounds. */
+export function unstableMeasurements(samples: readonly Sample[]): readonly string[] {
+  return PHASES.flatMap(({ phase, figures: [main = 'rate'] }) =>
+    contendersIn(samples, phase).flatMap((contender) =>
+      spreadFailures(`${phase}: ${contender}`, valuesOf(samples, { phase, contender }, main)),
+    ),
+  )
 }
 
 export function environmentText(environment: Environment, lines: readonly string[]): string {
@@ -46,9 +56,15 @@ const PHASES: readonly Layout[] = [
   { phase: 'in flight', title: 'Enqueue, 50 concurrent callers', figures: ['rate', ...COST] },
   { phase: 'bulk', title: 'Enqueue in bulk', figures: ['rate', ...COST, 'rssBytes'] },
   { phase: 'drain', title: 'Drain, completed jobs kept where supported', figures: DRAIN },
+  { phase: 'drain realistic', title: 'Drain of 2 kB with a schema and a result', figures: DRAIN },
+  { phase: 'drain keyed', title: 'Drain with a dedup key for each job', figures: DRAIN },
   { phase: 'drain lean', title: 'Drain, nothing kept', figures: DRAIN },
   { phase: 'drain defaults', title: 'Drain with defaults', figures: DRAIN },
   { phase: 'latency', title: 'Enqueue to handler start, idle worker', figures: ['p50', 'p99'] },
+  { phase: 'start', title: 'A process that imports and enqueues once', figures: ['ms'] },
+  { phase: 'lock', title: 'One lock with 1 000 waiters, per lock', figures: ['rate', ...COST] },
+  { phase: 'test', title: 'A test with testMill', figures: ['ms'] },
+  { phase: 'crash case', title: 'A case of crashTest', figures: ['ms'] },
   { phase: 'steady', title: 'Steady load: enqueue to the end of the handler', figures: LOAD },
   { phase: 'backlog', title: 'Drain in front of a backlog', figures: DRAIN },
   {
@@ -61,6 +77,7 @@ const PHASES: readonly Layout[] = [
 
 const HEADINGS: Readonly<Record<Figure, string>> = {
   rate: 'jobs/s',
+  ms: 'ms',
   p50: 'p50 ms',
   p99: 'p99 ms',
   early: 'p50 first fifth',
@@ -86,11 +103,14 @@ function tableText(
   const lines = names.map((contender) => {
     const values = figures.map((figure) => medianOf(samples, { phase, contender }, figure))
     const cells = values.map((value, column) => cell(value, figures[column] ?? main))
-    return [contender, ...cells, ratioText(own, values[0] ?? null)]
+    const spread = spreadOf(valuesOf(samples, { phase, contender }, main))
+    const range = spread === null ? '–' : `${cell(spread.min, main)} to ${cell(spread.max, main)}`
+    return [contender, ...cells, range, ratioText(own, values[0] ?? null)]
   })
   const headings = [
     '',
     ...figures.map((figure) => HEADINGS[figure]),
+    `${HEADINGS[main]}: spread`,
     `${HEADINGS[main]}: Millrace ÷ this`,
   ]
   const rounds = samples.filter((each) => each.phase === phase && each.contender === names[0])

@@ -1,5 +1,6 @@
 // The tasks of a child. They are the same for all contenders.
 import { setTimeout as pause } from 'node:timers/promises'
+import * as ownTasks from './own-tasks.mjs'
 import { createWaitHistogram } from './waits.mjs'
 
 const TICK_MS = 10
@@ -17,19 +18,19 @@ const MIN_DURATION_MS = 1_500
 // With fewer jobs, as in tests, speed does not matter.
 const MIN_TIMED_JOBS = 100
 
-export const tasks = { bulk, singles, drain, latency, produce, consume, idle }
+export const tasks = { bulk, singles, drain, latency, produce, consume, idle, ...ownTasks }
 
 /** Milliseconds that processes of one machine agree on. */
 const now = () => performance.timeOrigin + performance.now()
 
-function listOf(count, start = 0) {
-  return Array.from({ length: count }, (_, index) => ({ number: start + index, at: 0 }))
+function listOf({ dataOf }, count, start = 0) {
+  return Array.from({ length: count }, (_, index) => dataOf(start + index))
 }
 
-async function bulk(contender, { count }, measured) {
+async function bulk(contender, { count, shape }, measured) {
   const warmUp = Math.ceil(count * WARM_UP_SHARE)
-  await contender.enqueueMany(listOf(warmUp))
-  const list = listOf(count - warmUp, warmUp)
+  await contender.enqueueMany(listOf(shape, warmUp))
+  const list = listOf(shape, count - warmUp, warmUp)
   await measured.begin()
   const start = performance.now()
   await contender.enqueueMany(list)
@@ -127,14 +128,14 @@ async function latency(contender, { count, intervalMs }, measured) {
  * A steady rate in small batches. A job's timestamp is its planned enqueue time, so a producer that
  * was delayed does not hide the waits of its jobs.
  */
-async function produce(contender, { rate, durationMs }, measured) {
+async function produce(contender, { rate, durationMs, shape }, measured) {
   await measured.receive('start')
   const start = now()
   let sent = 0
   for (let elapsed = 0; elapsed < durationMs; elapsed = now() - start) {
     const due = Math.floor((Math.min(elapsed, durationMs) * rate) / 1_000) - sent
     const first = sent
-    const batch = listOf(due, first).map(({ number }) => ({
+    const batch = listOf(shape, due, first).map(({ number }) => ({
       number,
       at: start + (number * 1_000) / rate,
     }))

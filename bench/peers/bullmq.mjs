@@ -15,20 +15,29 @@ const MODES = {
   prompt: { worker: { concurrency: 100 } },
 }
 
-export async function open({ url, mode }) {
+export async function open({ url, mode, shape }) {
   const { worker: workerOptions, job = {} } = MODES[mode]
   const { connect, backend } = url.startsWith('redis:') ? onRedis(url) : await onPostgres(url)
   const own = connect()
   const queue = new Queue(QUEUE, { connection: own.connection, defaultJobOptions: job }, backend)
   await queue.waitUntilReady()
+  const jobOf = (data) => ({
+    name: QUEUE,
+    data,
+    opts: shape.keyOf && { deduplication: { id: shape.keyOf(data) } },
+  })
   return {
     enqueue: (data) => queue.add(QUEUE, data),
-    enqueueMany: (list) =>
-      inBatches(list, BATCH, (some) => queue.addBulk(some.map((data) => ({ name: QUEUE, data })))),
+    enqueueMany: (list) => inBatches(list, BATCH, (some) => queue.addBulk(some.map(jobOf))),
     async work(onJob) {
       const { connection, end } = connect()
       const options = { connection, ...workerOptions }
-      const worker = new Worker(QUEUE, async ({ data }) => onJob(data), options, backend)
+      async function handle(job) {
+        const data = shape.parse(job.data)
+        onJob(data)
+        return shape.resultOf(data)
+      }
+      const worker = new Worker(QUEUE, handle, options, backend)
       await worker.waitUntilReady()
       return async () => {
         await worker.close()

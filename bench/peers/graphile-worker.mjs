@@ -27,7 +27,7 @@ const MODES = {
   prompt: worker(24),
 }
 
-export async function open({ url, mode }) {
+export async function open({ url, mode, shape }) {
   const utils = await makeWorkerUtils({
     preset: { worker: { connectionString: url, maxPoolSize: 20, logger } },
   })
@@ -36,13 +36,22 @@ export async function open({ url, mode }) {
     enqueue: (data) => utils.addJob('noop', data),
     enqueueMany: (list) =>
       inBatches(list, BATCH, (some) =>
-        utils.addJobs(some.map((payload) => ({ identifier: 'noop', payload }))),
+        utils.addJobs(
+          some.map((payload) => ({ identifier: 'noop', payload, jobKey: shape.keyOf?.(payload) })),
+        ),
       ),
     async work(onJob) {
       const runner = await run({
         preset: { worker: { connectionString: url, logger, ...MODES[mode] } },
         noHandleSignals: true,
-        taskList: { noop: (data) => onJob(data) },
+        taskList: {
+          noop(payload) {
+            const data = shape.parse(payload)
+            onJob(data)
+            // It stores no result.
+            shape.resultOf(data)
+          },
+        },
       })
       return () => runner.stop()
     },

@@ -20,25 +20,32 @@ const MODES = {
   prompt: { work: batches(100, 1), notify: true },
 }
 
-export async function open({ url, mode }) {
+export async function open({ url, mode, shape }) {
   const { work, notify = false } = MODES[mode]
   const boss = new PgBoss({ connectionString: url, max: 20, useListenNotify: notify })
   boss.on('error', () => {})
   boss.on('warning', () => {})
   await boss.start()
-  await boss.createQueue(QUEUE, { notify })
+  await boss.createQueue(QUEUE, { notify, policy: shape.keyOf ? 'short' : 'standard' })
   return {
     enqueue: (data) => boss.send(QUEUE, data),
     enqueueMany: (list) =>
       inBatches(list, BATCH, (some) =>
         boss.insert(
           QUEUE,
-          some.map((data) => ({ data })),
+          some.map((data) => ({ data, singletonKey: shape.keyOf?.(data) })),
         ),
       ),
     async work(onJob) {
-      await boss.work(QUEUE, work, async (jobs) => {
-        for (const { data } of jobs) onJob(data, jobs.length)
+      // Otherwise the jobs of a batch share one result.
+      const perJobResults = shape.schemas !== undefined
+      await boss.work(QUEUE, { ...work, perJobResults }, async (jobs) => {
+        const results = jobs.map(({ id, data: payload }) => {
+          const data = shape.parse(payload)
+          onJob(data, jobs.length)
+          return { id, status: 'completed', output: shape.resultOf(data) }
+        })
+        return perJobResults ? results : undefined
       })
       return () => boss.offWork(QUEUE, { wait: true })
     },

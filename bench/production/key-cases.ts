@@ -40,10 +40,10 @@ export const KEYED_COMMITS_CASE: Case = {
   ],
 }
 
-// Slower polling would make graphile-worker wait between two jobs of a named queue.
+// Slower polling would make graphile-worker wait between two jobs of a named queue. Further slots would only poll in vain.
 const ONE_KEY = {
   task: 'oneKey',
-  peers: { 'graphile-worker': { openOptions: { pollInterval: 1 } } },
+  peers: { 'graphile-worker': { concurrency: 1, openOptions: { pollInterval: 1 } } },
 }
 
 const GRAPHILE = 'graphile-worker'

@@ -1,8 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { parseCount, parseChoices, parsePositive } from '../compare/options.ts'
+import { parseCheckout, parseCount, parseChoices, parsePositive } from '../compare/options.ts'
 import { BEFORE } from './case.ts'
 import type { Case, System } from './case.ts'
 import { CASES } from './cases.ts'
@@ -152,21 +152,16 @@ export function contendersOf(
 }
 
 function contenderAt(checkout: string, name: string): Contender {
-  const entry = resolve(checkout, 'dist/index.js')
-  if (existsSync(entry)) {
-    const lacksLimits = !readFileSync(entry, 'utf8').includes('RateLimited')
-    const lacksAddJob = !readFileSync(entry.replace(/js$/, 'd.ts'), 'utf8').includes('KindRecord')
-    return {
-      name,
-      system: 'millrace',
-      build: pathToFileURL(entry).href,
-      lacksLimits,
-      lacksAddJob,
-    }
+  const entry = resolve(parseCheckout(checkout), 'dist/index.js')
+  const lacksLimits = !readFileSync(entry, 'utf8').includes('RateLimited')
+  const lacksAddJob = !readFileSync(entry.replace(/js$/, 'd.ts'), 'utf8').includes('KindRecord')
+  return {
+    name,
+    system: 'millrace',
+    build: pathToFileURL(entry).href,
+    lacksLimits,
+    lacksAddJob,
   }
-  throw new RangeError(
-    `--before got "${checkout}", which has no dist/index.js: run npm run build there`,
-  )
 }
 
 const NOTES = `### How it was measured

@@ -4,7 +4,7 @@ import { environmentText } from '../compare/tables.ts'
 import { environmentOf } from '../environment.ts'
 import { startMeasuredServer } from '../measured-server.ts'
 import type { ProductionOptions } from './options.ts'
-import { caseText, goalsText, judgeGoals, summaryText } from './report.ts'
+import { caseText, goalsText, judgeGoals, summaryText, unstableRates } from './report.ts'
 import { canRun, PRODUCTION_SETTINGS, runProduction } from './run.ts'
 
 /**
@@ -26,13 +26,14 @@ export async function benchProduction(options: ProductionOptions): Promise<void>
     failure(what, error) {
       failures.push(`${what}: ${error instanceof Error ? error.message : String(error)}`)
       process.stderr.write(`failed: ${failures.at(-1)}\n`)
-      process.exitCode = 1
     },
   })
   const goals = judgeGoals(cases, samples)
   failures.push(
     ...enforceCountGuards(goals.map((goal) => ({ ...goal, what: `${goal.case}: ${goal.what}` }))),
+    ...unstableRates(samples),
   )
+  if (failures.length > 0) process.exitCode = 1
   const text = options.json
     ? JSON.stringify({ environment, rounds, backlog, samples, goals, failures })
     : [

@@ -2,6 +2,7 @@ import { verdictOn } from '../compare/goals.ts'
 import type { Bound, Verdict } from '../compare/goals.ts'
 import { markdown } from '../compare/tables.ts'
 import { median } from '../median.ts'
+import { spreadFailures } from '../spread.ts'
 import { BEFORE, HEADINGS } from './case.ts'
 import type { Case, Figure, Lookup, Sample } from './case.ts'
 
@@ -88,6 +89,17 @@ export function summaryText(cases: readonly Case[], samples: readonly Sample[]):
   )
   if (lines.length === 0) return ''
   return ['### Summary', '', ...markdown(['Case', 'Unit', ...contenders], lines)].join('\n')
+}
+
+/** The rates that differ widely between rounds. */
+export function unstableRates(samples: readonly Sample[]): readonly string[] {
+  const rounds = Map.groupBy(samples, (each) => `${each.case}, ${each.variant}, ${each.contender}`)
+  return [...rounds].flatMap(([what, ofOne]) =>
+    spreadFailures(
+      what,
+      ofOne.flatMap(({ figures }) => figures.rate ?? []),
+    ),
+  )
 }
 
 function createLookup(samples: readonly Sample[], name: string, own: string): Lookup {

@@ -33,13 +33,15 @@ function run(command: 'peers' | 'limit', args: readonly string[]): Promise<reado
 }
 
 test('each part of the comparison measures Millrace', { timeout: TIMEOUT_MS }, async () => {
-  const parts = 'enqueue,drain,lean,defaults,steady,backlog,snapshot'
+  const parts = 'enqueue,drain,realistic,keyed,lean,defaults,steady,backlog,snapshot'
   const samples = await run('peers', ['--peers', 'millrace', '--only', parts, '--rate', '300'])
   expect(samples.map(({ phase, contender }) => `${phase}: ${contender}`)).toEqual([
     'one by one: millrace best',
     'in flight: millrace best',
     'bulk: millrace best',
     'drain: millrace best',
+    'drain realistic: millrace best',
+    'drain keyed: millrace best',
     'drain lean: millrace lean',
     'drain defaults: millrace defaults',
     'steady: millrace best',

@@ -15,7 +15,7 @@ import { contendersOf } from '../../bench/compare/parts.ts'
 import { contenderName } from '../../bench/compare/contenders.ts'
 import { medianOf } from '../../bench/compare/samples.ts'
 import type { Figures, Phase, Sample } from '../../bench/compare/samples.ts'
-import { tablesText } from '../../bench/compare/tables.ts'
+import { tablesText, unstableMeasurements } from '../../bench/compare/tables.ts'
 
 function sample(phase: Phase, contender: string, figures: Figures): Sample {
   return { phase, contender, figures }
@@ -180,4 +180,22 @@ test.each([
 ])('%s %s is rejected, and the error lists what is allowed', (option, raw, hint) => {
   expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(`${option} got "${raw}"`)
   expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(hint)
+})
+
+test('rounds that differ by more than a factor of two are a failure, and the table has the spread', () => {
+  const rounds = (contender: string, rates: readonly number[]) =>
+    rates.map((rate) => sample('drain', contender, { rate }))
+  const samples = [
+    ...rounds('millrace best', [30_000, 40_000, 60_000]),
+    ...rounds('graphile-worker best', [8_500, 27_000, 11_000]),
+  ]
+  expect(unstableMeasurements(samples)).toEqual([
+    expect.stringMatching(/^drain: graphile-worker best: .*\(8500, 27000, 11000\)/),
+  ])
+  expect(tablesText(samples)).toContain('30 000 to 60 000')
+})
+
+test('an earlier build runs beside Millrace, and no peer has a lock', () => {
+  const options = { ...parseCompareOptions('peers', []), before: '../earlier' }
+  expect(contendersOf('lock', options).map(contenderName)).toEqual(['millrace best', 'before best'])
 })

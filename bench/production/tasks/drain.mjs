@@ -18,6 +18,7 @@ export async function drain(session, options, measured) {
     await session.observer.query('create table effects (number int not null)')
     const list = range(jobs, (number) => ({ number }))
     await inBatches(list, 2_000, (some) => client.enqueueMany(kind, some))
+    await session.observer.query('analyze')
   })
   const client = await session.connect({ connections })
   const slots = createSlotMeter()

@@ -49,12 +49,12 @@ export async function oneKey(session, options, measured) {
 }
 
 /** An outbox or a serial group in Millrace, and a named queue in graphile-worker. */
-function orderedQueueOf(client, { isGroup, backlog }) {
+function orderedQueueOf(client, { isGroup, backlog, concurrency = 10 }) {
   const { mill, library } = client
   if (mill === undefined || isGroup) {
     return {
       send: (list) => client.enqueueMany(SERIAL_KIND, list),
-      deliver: (onMessage) => client.work({ kinds: [SERIAL_KIND], concurrency: 10 }, onMessage),
+      deliver: (onMessage) => client.work({ kinds: [SERIAL_KIND], concurrency }, onMessage),
     }
   }
   const { defineOutbox, typed } = library
