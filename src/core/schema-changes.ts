@@ -21,24 +21,34 @@ export function mayChangeValues(schema: Schema | null | undefined): schema is Sc
 
 /** The fields of `output` that `input` lacks, or has with another value. `input` is JSON, so the search ends. */
 export function findChanges(input: unknown, output: unknown): readonly Change[] {
-  const changes: Change[] = []
-  const path: (string | number)[] = []
-  function visit(before: unknown, after: unknown): void {
-    if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
-      for (const index of after.keys()) visitField(index, before[index], after[index])
-    else if (isRecord(before) && isRecord(after) && tagOf(after) === 'Object')
-      for (const key of Object.keys(after))
-        visitField(key, Object.hasOwn(before, key) ? before[key] : undefined, after[key])
-    else if (after !== undefined) changes.push({ path: [...path], before, after })
-  }
-  function visitField(key: string | number, before: unknown, after: unknown): void {
-    if (before === after) return
-    path.push(key)
-    visit(before, after)
-    path.pop()
-  }
-  if (input !== output) visit(input, output)
-  return changes
+  const search: Search = { changes: [], path: [] }
+  if (input !== output) visit(input, output, search)
+  return search.changes
+}
+
+interface Search {
+  readonly changes: Change[]
+  readonly path: (string | number)[]
+}
+
+// Each job with a schema passes here, and most fields are equal. So they cost only a comparison.
+function visit(before: unknown, after: unknown, search: Search): void {
+  const { changes, path } = search
+  if (Array.isArray(before) && Array.isArray(after) && before.length === after.length) {
+    for (let index = 0; index < after.length; index += 1) {
+      if (before[index] === after[index]) continue
+      path.push(index)
+      visit(before[index], after[index], search)
+      path.pop()
+    }
+  } else if (isRecord(before) && isRecord(after) && tagOf(after) === 'Object') {
+    for (const key in after) {
+      if (before[key] === after[key] || !Object.hasOwn(after, key)) continue
+      path.push(key)
+      visit(Object.hasOwn(before, key) ? before[key] : undefined, after[key], search)
+      path.pop()
+    }
+  } else if (after !== undefined) changes.push({ path: [...path], before, after })
 }
 
 export function valueAt(root: unknown, path: Path): unknown {
