@@ -182,9 +182,10 @@ test.each([
   expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(hint)
 })
 
+const rounds = (contender: string, rates: readonly number[]) =>
+  rates.map((rate) => sample('drain', contender, { rate }))
+
 test('rounds that differ by more than a factor of two are a failure, and the table has the spread', () => {
-  const rounds = (contender: string, rates: readonly number[]) =>
-    rates.map((rate) => sample('drain', contender, { rate }))
   const samples = [
     ...rounds('millrace best', [30_000, 40_000, 60_000]),
     ...rounds('graphile-worker best', [8_500, 27_000, 11_000]),
