@@ -22,7 +22,7 @@ export type TakeParams = {
   readonly lapsed_before: string
   /** When the clock last jumped; `-infinity` if it never did. */
   readonly doubted_at: string
-  /** The holders of this client that wait for the lock, as an array. Empty for `tryLock`. */
+  /** The waiters of this client whose rows are to be written, as an array. Empty for `tryLock`. */
   readonly waiting: string
 }
 
@@ -35,8 +35,9 @@ export type TakeParams = {
 //   a waiter may take the lock n half seconds after it became free, so a dead waiter delays the
 //   others by no more than that.
 // - If the same holder retries, because the response was lost, it gets the lock that it has.
-// - `joined` writes waiters in the order of their ids, to avoid deadlocks. `deleted` leaves out those
-//   of this client, because one statement must not write a row twice.
+// - `joined` writes waiters in the order of their ids, to avoid deadlocks.
+// - `deleted` removes the new holder's row, and the dead waiters before it. It does not read the line
+//   behind it. It leaves out the rows of `joined`, because one statement must not write a row twice.
 export const takeLock: Statement<TakeParams, TakeRow> = statement(
   'take_lock',
   `
@@ -108,6 +109,7 @@ joined as (
 deleted as (
   delete from millrace.lock_waiters w
   where w.name = $name::text
+    and w.holder <= $holder::text
     and exists (select 1 from taken)
     and (
       w.holder = $holder::text

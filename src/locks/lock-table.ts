@@ -14,8 +14,8 @@ import type { TakeRow } from './lock-statements.ts'
  */
 export interface LockTable {
   /**
-   * Tries to take the lock once. `waiting` are the waiters of this client that keep their positions
-   * in the queue.
+   * Tries to take the lock once. `waiting` are the waiters of this client whose rows it inserts or
+   * refreshes.
    */
   take(request: TakeRequest, waiting: readonly string[]): Promise<TakeRow>
   /** Releases the locks and returns the holders that still had theirs. */

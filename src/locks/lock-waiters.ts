@@ -43,7 +43,7 @@ export interface TakenRow {
 export interface LockWaitersOptions {
   readonly clock: Clock
   readonly warn: Warn
-  /** Tries to take the lock for this waiter, and refreshes the rows of all `holders`. */
+  /** Tries to take the lock for this waiter, and writes the rows of `holders`. */
   readonly take: (waiter: Waiter, holders: readonly string[]) => Promise<TakeRow>
   readonly release: (waiter: Waiter) => Promise<unknown>
   readonly removeWaiterRows: (holders: readonly string[]) => Promise<unknown>
@@ -69,6 +69,8 @@ const MAX_COUNTED_WAITERS = 8
  * five seconds.
  */
 const HEARTBEAT_INTERVAL_MS = 2_000
+// How often an attempt rewrites the rows of all waiters. If each one did, a line of waiters would cost its square.
+const REFRESH_INTERVAL_MS = 1_000
 // Without notifications the first waiter polls more often than those behind it.
 const FIRST_WAITER_POLL_INTERVAL_MS = 200
 const POLL_INTERVAL_MS = 1_000
@@ -80,7 +82,10 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
   const waiters: Waiter[] = []
   // Waiters that may have the lock already, because the response of an attempt was lost.
   const uncertain = new Set<Waiter>()
+  // Waiters that have no row yet.
+  const unwritten = new Set<Waiter>()
   const sleeper = createSleeper(clock)
+  let refreshedAt = Number.NEGATIVE_INFINITY
   let hasConnected = false
   let running: Promise<void> | undefined
 
@@ -100,16 +105,17 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
   /** Tries to take the lock for the first waiter. Returns the pause until the next attempt. */
   async function takeFor(first: Waiter): Promise<number> {
     try {
-      const row = await options.take(
-        first,
-        waiters.map(({ holder }) => holder),
-      )
+      const row = await attempt(first)
       hasConnected = true
       uncertain.delete(first)
       if (!isTaken(row)) return pauseAfter(row)
-      if (remove(first)) first.resolve(row)
-      else track(release(first))
-      return 0
+      if (!remove(first)) {
+        track(release(first))
+        return 0
+      }
+      first.resolve(row)
+      // An attempt for the next waiter would fail now.
+      return waiters.length > 0 ? pauseAfter({ held_until: row.expires_at, ahead: 0 }) : 0
     } catch (error) {
       onLostResponse(first, error)
       // A login that fails at the first attempt is reported at once, as for any other call.
@@ -125,13 +131,30 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
     }
   }
 
+  async function attempt(first: Waiter): Promise<TakeRow> {
+    // Rows age by the shared clock, which can also jump back.
+    const now = clock.now()
+    const isRefresh = Math.abs(now - refreshedAt) >= REFRESH_INTERVAL_MS
+    const written = [...(isRefresh ? waiters : unwritten)]
+    const row = await options.take(
+      first,
+      written.map(({ holder }) => holder),
+    )
+    for (const each of written) unwritten.delete(each)
+    if (isRefresh) refreshedAt = now
+    return row
+  }
+
   function onLostResponse(first: Waiter, error: unknown): void {
     if (!(error instanceof DatabaseError) || !error.outcomeUnknown) return
     if (waiters.includes(first)) uncertain.add(first)
     else track(release(first))
   }
 
-  function pauseAfter({ held_until: heldUntil, ahead }: TakeRow): number {
+  function pauseAfter({
+    held_until: heldUntil,
+    ahead,
+  }: Pick<TakeRow, 'held_until' | 'ahead'>): number {
     options.onWaiting()
     const maxPauseMs = options.isListening()
       ? HEARTBEAT_INTERVAL_MS
@@ -148,11 +171,13 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
     const index = waiters.indexOf(waiter)
     if (index === -1) return false
     waiters.splice(index, 1)
+    unwritten.delete(waiter)
     return true
   }
 
   function rejectAll(error: unknown): void {
     const all = waiters.splice(0)
+    unwritten.clear()
     if (all.length > 0) track(removeWaiterRows(all.map(({ holder }) => holder)))
     for (const each of all) {
       if (uncertain.has(each)) track(release(each))
@@ -163,6 +188,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
   return {
     join(waiter) {
       waiters.push(waiter)
+      unwritten.add(waiter)
       if (running === undefined) running = runDetached(run)
       else sleeper.wake()
     },

@@ -79,17 +79,26 @@ test('a waiter keeps its position until it gets the lock, gives up or dies', asy
   await using t = await lockSetup()
   for (const name of ['x', 'y']) {
     await t.take(name, 'holder')
-    await t.take(name, 'dead', ['dead'])
+    await t.take(name, '0 dead', ['0 dead', 'dead'])
   }
   await t.take('x', 'a', ['a', 'b'])
   t.clock.advance(5_000)
   await t.take('x', 'c', ['c', 'd'])
   await t.table.leave('x', ['d'])
   await t.table.leave('y', ['c'])
-  expect(await t.waiters()).toEqual(['x a', 'x b', 'x c', 'x dead', 'y dead'])
+  expect(await t.waiters()).toEqual([
+    'x 0 dead',
+    'x a',
+    'x b',
+    'x c',
+    'x dead',
+    'y 0 dead',
+    'y dead',
+  ])
   await t.table.release([{ name: 'x', holder: 'holder' }])
   await t.take('x', 'a', ['a', 'b'])
-  expect(await t.waiters()).toEqual(['x b', 'x c', 'y dead'])
+  // A dead waiter goes when one behind it takes the lock.
+  expect(await t.waiters()).toEqual(['x b', 'x c', 'x dead', 'y 0 dead', 'y dead'])
 })
 
 test('an attempt on a held lock does not lock its row, which renewals would skip', async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ClosedError, InvalidOptionError, LockWaitError } from '../../src/index.ts'
 import type { Lock, Mill } from '../../src/index.ts'
-import { manualSetup, setup } from '../support/mill.ts'
+import { manualSetup, NOON, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
@@ -128,6 +128,30 @@ test('waits of one client for the same lock share their queries', { tags: ['slow
   expect((await Promise.all(waits)).every((each) => each instanceof ClosedError)).toBe(true)
   expect(t.clock.timers).toBe(0)
   expect(await waitersOf(t)).toBe(0)
+})
+
+test('the lock passes down a line without writing the rows of its waiters, until they are a second old', async () => {
+  await using t = await manualSetup()
+  const waits = Array.from({ length: 30 }, () => t.mill.lock('x', { ttl: '10m' }))
+  const ended = Promise.allSettled(waits)
+  const versions = async (): Promise<unknown[]> =>
+    (await t.sql.query('select xmin::text from lock_waiters order by holder')).rows
+  const first = await waits[0]
+  const before = await versions()
+  expect(before).toHaveLength(29)
+
+  await first?.release()
+  await (await waits[1])?.release()
+  const third = await waits[2]
+  expect(await versions()).toEqual(before.slice(2))
+
+  t.clock.advance(1_000)
+  await third?.release()
+  await waits[3]
+  const { rows } = await t.sql.query('select distinct seen_at from lock_waiters')
+  expect(rows).toEqual([{ seen_at: new Date(NOON + 1_000) }])
+  await t.mill.close()
+  await ended
 })
 
 test('when the time of `wait` is up the call fails with the holder in the error, and leaves the queue', async () => {
