@@ -108,6 +108,35 @@ test(
   },
 )
 
+test('among many waits, a new one checks only its own job, and the others keep their interval', async () => {
+  await using t = await manualSetup({ wake: 'poll' })
+  const { mill, clock } = t
+  const jobs = await mill.enqueueMany(
+    add,
+    Array.from({ length: 30 }, () => [1]),
+  )
+  const ids = jobs.map(({ id }) => id)
+  const { id: newId } = await mill.enqueue(add, [2])
+  using statements = watchStatements(t.schema)
+  const waits = Promise.all(ids.map((id) => mill.jobs.wait(id)))
+  await until(() => statements.count('get_job') === ids.length)
+  await statements.quiet(20)
+
+  // A check of these would now be followed by a read of their records.
+  await mill.jobs.cancel(ids)
+  const [reads, checks] = [statements.count('get_job'), statements.count('ended_jobs')]
+  const stop = new AbortController()
+  const newWait = mill.jobs.wait(newId, { signal: stop.signal }).catch(() => undefined)
+  await until(() => statements.count('ended_jobs') > checks)
+  await statements.quiet(20)
+  expect(statements.count('get_job') - reads).toBe(1)
+
+  clock.advance(1_000)
+  expect(await waits).toHaveLength(ids.length)
+  stop.abort()
+  await newWait
+})
+
 test('a wait rejects after its timeout, and the job continues', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, clock, schema } = bench

@@ -118,7 +118,7 @@ function hasEnded(job: JobRecord): job is FinishedJob {
  * workers remember that (`worker/settle/end-notices.ts`) and send a notification when they have settled it. So a
  * job that no client waits for costs nothing. Without a notification (after a cancel, a recovery or an expiry, or
  * if the worker missed the announcement) the client finds the end by polling: after 20 ms, then less and less
- * often, finally once a second. One statement checks all jobs that the client waits for.
+ * often, finally once a second. Each wait has its own interval, and one statement checks all that are due.
  *
  * Recording a step sends no notification, so that it costs nothing extra. While a caller waits for a step, the
  * client therefore polls more often, with one more statement for all such steps.
@@ -148,6 +148,10 @@ interface Waiter {
   readonly step?: AwaitedStep | undefined
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
+  /** The pause after its last check. Zero: it was never checked. */
+  intervalMs: number
+  /** When it is to be checked, in elapsed time. */
+  dueAt: number
 }
 
 const POLL_FAILED = 'jobs.wait() could not check its jobs. Millrace tries again.'
@@ -156,15 +160,17 @@ const MAX_POLL_INTERVAL_MS = 1_000
 // With this backoff factor, polling adds about 10% to the time that the caller waits.
 const STEP_POLL_FACTOR = 1.1
 const MAX_STEP_POLL_INTERVAL_MS = 250
+// Each poll checks up to this many waits, due or not. If it did so with any number, they would cost their square.
+const MAX_ALWAYS_CHECKED = 20
 
 export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
   const { clock, runner } = options
   const waiters = new Set<Waiter>()
+  const byId = new Map<string, Set<Waiter>>()
   const sleeper = createSleeper(clock)
   let unsubscribe: (() => void) | undefined
   let isPolling = false
   let isClosed = false
-  let intervalMs = MIN_POLL_INTERVAL_MS
   let unannounced: string[] = []
 
   /** Polls while there are jobs to wait for. */
@@ -177,16 +183,30 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
         if (!isOutageOrClientError(error)) rejectAll(error)
         else if (!reportOutage(error)) options.warn(POLL_FAILED, { error: String(error) })
       }
-      if (waiters.size > 0) await sleeper.sleep(intervalMs)
-      intervalMs = [...waiters].some(({ step }) => step !== undefined)
-        ? Math.min(MAX_STEP_POLL_INTERVAL_MS, Math.round(intervalMs * STEP_POLL_FACTOR))
-        : Math.min(MAX_POLL_INTERVAL_MS, intervalMs * 2)
+      const next = waiters.values().reduce((min, { dueAt }) => Math.min(min, dueAt), Infinity)
+      if (waiters.size > 0)
+        await sleeper.sleep(Math.max(MIN_POLL_INTERVAL_MS, next - clock.elapsed()))
     }
     isPolling = false
   }
 
+  /** Includes waits whose interval is half over, so that those that began at different times come to share their polls. */
+  function takeDue(): readonly Waiter[] {
+    const now = clock.elapsed()
+    const due = [...waiters].filter(
+      ({ dueAt, intervalMs }) =>
+        waiters.size <= MAX_ALWAYS_CHECKED || dueAt - now <= intervalMs / 2,
+    )
+    for (const waiter of due) {
+      waiter.intervalMs = nextInterval(waiter)
+      waiter.dueAt = now + waiter.intervalMs
+    }
+    return due
+  }
+
   // Announce before checking, so that a job that ends after the check is already announced.
   async function pollOnce(): Promise<void> {
+    const due = takeDue()
     if (unannounced.length > 0) {
       const ids = unannounced
       unannounced = []
@@ -195,12 +215,11 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
         hint_until: options.hintUntil(),
       })
     }
-    await checkSteps()
-    await checkJobs()
+    await checkSteps(due.filter(({ step }) => step !== undefined))
+    await checkJobs(due.filter(({ step }) => step === undefined))
   }
 
-  async function checkSteps(): Promise<void> {
-    const stepWaiters = [...waiters].filter(({ step }) => step !== undefined)
+  async function checkSteps(stepWaiters: readonly Waiter[]): Promise<void> {
     if (stepWaiters.length === 0) return
     const steps = stepWaiters.flatMap(({ step }) => step ?? [])
     const rows = await readAwaitedSteps(runner(), steps)
@@ -208,12 +227,11 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       if (rows[index] !== undefined) waiter.resolve()
   }
 
-  async function checkJobs(): Promise<void> {
-    const ids = [...waiters].flatMap(({ id, step }) => (step === undefined ? id : []))
+  async function checkJobs(jobWaiters: readonly Waiter[]): Promise<void> {
+    const ids = jobWaiters.map(({ id }) => id)
     if (ids.length === 0) return
     const rows = await runner().run(endedJobs, { ids: toPlainArrayLiteral(ids) })
-    const ended = new Set(rows.map(({ id }) => id))
-    for (const waiter of waiters) if (ended.has(waiter.id)) waiter.resolve()
+    for (const { id } of rows) for (const waiter of byId.get(id) ?? []) waiter.resolve()
   }
 
   function rejectAll(error: unknown): void {
@@ -223,13 +241,14 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
 
   function subscribe(): void {
     unsubscribe ??= options.notifier().subscribe((hint) => {
-      if (hint.type === 'resync' || (hint.type === 'ended' && isAwaited(hint.id))) sleeper.wake()
+      if (hint.type === 'resync') waiters.forEach(checkNow)
+      if (hint.type === 'ended') byId.get(hint.id)?.forEach(checkNow)
     })
   }
 
-  function isAwaited(id: string): boolean {
-    for (const waiter of waiters) if (waiter.id === id) return true
-    return false
+  function checkNow(waiter: Waiter): void {
+    waiter.dueAt = Number.NEGATIVE_INFINITY
+    sleeper.wake()
   }
 
   return {
@@ -237,19 +256,22 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       if (isClosed) return Promise.reject(new ClosedError())
       if (signal.aborted) return Promise.resolve()
       subscribe()
+      const ofJob = byId.getOrInsertComputed(id, () => new Set())
       let waiter: Waiter
       const promise = new Promise<void>((resolve, reject) => {
-        waiter = { id, step, resolve, reject }
+        waiter = { id, step, resolve, reject, intervalMs: 0, dueAt: Number.NEGATIVE_INFINITY }
         waiters.add(waiter)
+        ofJob.add(waiter)
       })
       const removeListener = onAbort([signal], () => waiter.resolve())
       unannounced.push(id)
-      intervalMs = MIN_POLL_INTERVAL_MS
       sleeper.wake()
       if (!isPolling) void runDetached(poll)
       return promise.finally(() => {
         removeListener()
         waiters.delete(waiter)
+        ofJob.delete(waiter)
+        if (ofJob.size === 0) byId.delete(id)
         if (waiters.size === 0) sleeper.wake()
       })
     },
@@ -261,6 +283,14 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       sleeper.wake()
     },
   }
+}
+
+function nextInterval({ step, intervalMs }: Waiter): number {
+  const next =
+    step === undefined
+      ? Math.min(MAX_POLL_INTERVAL_MS, intervalMs * 2)
+      : Math.min(MAX_STEP_POLL_INTERVAL_MS, Math.round(intervalMs * STEP_POLL_FACTOR))
+  return Math.max(MIN_POLL_INTERVAL_MS, next)
 }
 
 /** What a call of `jobs.waitForStep` waits for. */
