@@ -1,20 +1,20 @@
 import { runInMicrotask } from '../../core/async/ticks.ts'
 import { hash } from '../follow-ups/call-identity.ts'
+import type { CarryVersion } from './carry-versions.ts'
 import type { ChunkIdentity, Mark } from './marks.ts'
 import type { OutputBuffer, Segment } from './output-buffer.ts'
 import type { EmittedChunk, ReplayFilter } from './replay-filter.ts'
 
 /** Where in the handler a chunk is emitted. */
 export interface CallSite extends Pick<ChunkIdentity, 'after' | 'dependsOn'> {
-  /** The carry as JSON. */
-  readonly carry: string | undefined
+  readonly carry: CarryVersion
   readonly hasUsedCarry: boolean
 }
 
 interface Chunk {
   readonly text: string
   readonly bytes: number
-  readonly site: Omit<EmittedChunk, 'hash'>
+  readonly site: CallSite
 }
 
 // Bounds the memory for encoding a mark, and the size of its statement.
@@ -31,8 +31,7 @@ export class HandlerChunks {
   // A chunk that is replayed only if the same step follows it, and the chunks behind it. All have the same carry.
   readonly #undecided: Chunk[] = []
   #ignoresCarry: boolean
-  #carry: string | undefined
-  #carryHash: string | undefined
+  #carry: CarryVersion | undefined
   #lengthBeforeCarry = 0
   #kept = 0
   #covered = 0
@@ -51,20 +50,13 @@ export class HandlerChunks {
   }
 
   /** False: the output is full. */
-  append(
-    text: string,
-    bytes: number,
-    { after, dependsOn, carry: carryText, hasUsedCarry }: CallSite,
-  ): boolean {
-    if (carryText !== this.#carry) {
+  append(text: string, bytes: number, site: CallSite): boolean {
+    if (site.carry !== this.#carry) {
       this.appendUndecided()
-      this.#carry = carryText
-      this.#carryHash = carryText === undefined ? undefined : hash(carryText)
+      this.#carry = site.carry
       this.#lengthBeforeCarry = this.length
     }
-    const carry = this.#carryHash
-    const ignoresCarry = (carry !== undefined && !hasUsedCarry) || undefined
-    const chunk: Chunk = { text, bytes, site: { after, dependsOn, carry, ignoresCarry } }
+    const chunk: Chunk = { text, bytes, site }
     const status = this.#filter?.classify(identify(chunk)) ?? 'new'
     if (status === 'changed') this.#onChanged()
     if (status === 'replayed' || status === 'changed') return true
@@ -91,7 +83,7 @@ export class HandlerChunks {
 
   /** The workflow has reached this step or wait. The chunks so far stay, and a replay skips them. */
   keep(step: string, readCarry: () => string | undefined): void {
-    if (this.#undecided.length > 0 && readCarry() !== this.#carry) this.appendUndecided()
+    if (this.#undecided.length > 0 && !this.#isLastCarry(readCarry())) this.appendUndecided()
     for (const chunk of this.#undecided.splice(0))
       if (this.#filter?.isReplayedBefore(identify(chunk), step) !== true) this.#store(chunk)
     if (this.length === this.#kept) return
@@ -124,8 +116,12 @@ export class HandlerChunks {
   saveAfterFailure(carry: string): void {
     this.save(
       carry,
-      Math.max(this.#covered, carry === this.#carry ? this.#lengthBeforeCarry : this.length),
+      Math.max(this.#covered, this.#isLastCarry(carry) ? this.#lengthBeforeCarry : this.length),
     )
+  }
+
+  #isLastCarry(text: string | undefined): boolean {
+    return (text === undefined ? undefined : hash(text)) === this.#carry?.hash()
   }
 
   discardUncovered(): void {
@@ -145,5 +141,8 @@ export class HandlerChunks {
 }
 
 function identify({ text, site }: Chunk): EmittedChunk {
-  return { hash: hash(text), ...site }
+  const { after, dependsOn, hasUsedCarry } = site
+  const carry = site.carry.hash()
+  const ignoresCarry = (carry !== undefined && !hasUsedCarry) || undefined
+  return { hash: hash(text), after, dependsOn, carry, ignoresCarry }
 }

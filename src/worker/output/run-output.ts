@@ -16,6 +16,8 @@ import type { StepOwner, StepStore } from '../steps/step-store.ts'
 import { encodeValue } from '../steps/step-values.ts'
 import type { WorkflowServices } from '../steps/workflow-host.ts'
 import type { Workflow } from '../steps/workflow.ts'
+import { CarryVersions } from './carry-versions.ts'
+import type { CarrySource, CarryVersion } from './carry-versions.ts'
 import { HandlerChunks } from './handler-chunks.ts'
 import { countOutcomes, planResume, resetsOfReplaced } from './marks.ts'
 import { OutputBuffer } from './output-buffer.ts'
@@ -44,7 +46,10 @@ export interface RunOutputOptions {
       ) => void
     }
   }
-  readonly state: { readonly workflow: Workflow | undefined; carryText(): string | undefined }
+  readonly state: CarrySource & {
+    readonly workflow: Workflow | undefined
+    carryText(): string | undefined
+  }
   readonly hasInitialCarry: () => boolean
   readonly schema: Schema
   readonly store: OutputStore
@@ -69,6 +74,7 @@ export class RunOutput {
   readonly #options: Omit<RunOutputOptions, 'history'>
   readonly #buffer: OutputBuffer
   readonly #chunks: HandlerChunks
+  readonly #carries: CarryVersions
   readonly #filter: ReplayFilter | undefined
   readonly #replayedProgress: ReplayedProgress | undefined
   readonly #hasParent: boolean
@@ -83,6 +89,7 @@ export class RunOutput {
     this.#options = options
     this.#hasParent = typeof history?.parent === 'string'
     this.#buffer = new OutputBuffer(run, history, store.schedule)
+    this.#carries = new CarryVersions(options.state, () => this.#carryText())
     const carry = this.#carryText()
     const plan =
       history && planResume(history, { run: run.run, carry: carry && hash(carry), hasInitialCarry })
@@ -152,7 +159,7 @@ export class RunOutput {
         ? this.#chunks.append(text, bytes, {
             after: state.workflow?.recorder.log.lastUsed,
             dependsOn: state.workflow?.recorder.latestReceived?.name,
-            carry: this.#carryText(),
+            carry: this.#carryOfChunk(),
             hasUsedCarry: this.hasUsedCarry,
           })
         : this.#buffer.append(attempt.segment, text, bytes)
@@ -161,6 +168,13 @@ export class RunOutput {
         'output-too-large',
         `was not stored, because the output has reached ${MAX_OUTPUT_BYTES} bytes`,
       )
+  }
+
+  #carryOfChunk(): CarryVersion {
+    const version = this.#carries.current()
+    // A workflow needs each hash at its next step. Computing them all then would block the event loop.
+    if (this.#options.state.workflow !== undefined) version.hash()
+    return version
   }
 
   #encode(chunk: unknown): string {
