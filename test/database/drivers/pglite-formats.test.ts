@@ -11,6 +11,7 @@ import { warningsInto } from '../../support/warnings.ts'
 import { conformance } from './conformance.ts'
 import { createPostgresql18Directory } from './postgresql-18.ts'
 import { fileError, interceptFiles } from './power-cut/file-calls.ts'
+import { preparedConformance } from './prepared-conformance.ts'
 
 const folder = realpathSync(mkdtempSync(join(memoryFolder() ?? tmpdir(), 'millrace-formats-')))
 const original = join(folder, 'original')
@@ -70,6 +71,10 @@ describe('on PGlite 0.5', { tags: ['slow'] }, () => {
   conformance(async () => {
     const engine = await createEngine(earlierDirectory(), { durable: false })
     return { engine, close: () => engine.close() }
+  })
+
+  describe('prepared statements', () => {
+    preparedConformance(() => createEngine(earlierDirectory(), { durable: false }))
   })
 
   test("the caller's instance locks its directory, joins transactions and finishes the workflow", async () => {

@@ -97,9 +97,10 @@ export class PgliteEngine implements Engine {
     this.#stopReporting = () => aborted.removeEventListener('abort', report)
   }
 
-  async connect(_options: SessionOptions): Promise<Session> {
+  async connect({ prepare = true }: SessionOptions): Promise<Session> {
     const connection = await this.#connected()
-    const { database, wire, runExclusive, lock, aborted } = connection
+    const { database, preparingWire, runExclusive, lock, aborted } = connection
+    const wire = (prepare ? preparingWire : undefined) ?? connection.wire
     this.canMaintain = findMissingMember(connection) === undefined
     this.lock = lock
     this.aborted = aborted
