@@ -47,7 +47,8 @@ async function bundle(sources, { dir, format, extension }) {
     chunkFileNames: `parts/[name].${extension}`,
     comments: format === 'es',
     // Enough for stack traces. The bundles are readable, so the sources are not shipped again.
-    sourcemap: true,
+    // The CommonJS copy is mainly for Jest, and its maps would be a ninth of the package.
+    sourcemap: format === 'es',
     sourcemapExcludeSources: true,
     dynamicImportInCjs: false,
     minifyInternalExports: false,

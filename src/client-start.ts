@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { closeInOrder } from './core/async/closing.ts'
+import { waitForTick } from './core/async/ticks.ts'
 import type { Origin } from './core/contracts/telemetry.ts'
 import { allowMistakes } from './core/warn.ts'
 import { createId } from './core/id.ts'
@@ -17,6 +18,7 @@ import { createStartSessions } from './database/connections/start-sessions.ts'
 import type { StartAccess } from './database/connections/start-sessions.ts'
 import type { Engine, Queryable } from './database/database.ts'
 import { liveCatalogue } from './database/migrate/migration-statements.ts'
+import { releasedMigrations } from './database/migration-files.ts'
 import { createNamespace } from './database/namespace.ts'
 import type { Namespace } from './database/namespace.ts'
 import { createSharedNotifier } from './database/notifier/shared-notifier.ts'
@@ -297,13 +299,15 @@ async function readStartState(
   const { schema, prefix } = namespace
   const runner = runnerOn(queryable, 'enqueue', executor)
   try {
-    const rows = isFull
-      ? await runner.run(fullStartState, {
+    const reading = isFull
+      ? runner.run(fullStartState, {
           schema,
           prefix,
           names: JSON.stringify(lookupNames(expectedCatalogue())),
         })
-      : await runner.run(startState, { schema, prefix })
+      : runner.run(startState, { schema, prefix })
+    // The migrations load while the server works. Loading blocks, so the statement is sent first.
+    const [rows] = await Promise.all([reading, waitForTick().then(releasedMigrations)])
     const state = rows.find(({ what }) => what === 'state')
     const facts: QuickFacts & Pick<StartState, 'queues'> = JSON.parse(state?.definition ?? '')
     if (facts.has_citus) {

@@ -77,6 +77,7 @@ feature, statement and driver; run it with \`npm run matrix\` in a clone.
 real packages and types.
 
 With \`node --enable-source-maps\`, stack traces name the files and lines of the repository. The package does not contain those files.
+The CommonJS copy, which Jest loads, has no source maps.
 
 ## Platforms
 

@@ -67,7 +67,7 @@ interface Report {
 
 test('SIGINT shuts the demo down cleanly: exit code 1, and a new directory is removed', async () => {
   const own = await mkdtemp(join(folder, 'stopped-'))
-  const child = startMillrace(['demo'], { env: { TMPDIR: own } })
+  const child = startMillrace(['demo'], { env: { TMPDIR: own, NODE_DISABLE_COMPILE_CACHE: '1' } })
   let out = ''
   let isSignalled = false
   child.stdout.on('data', (chunk) => (out += chunk))

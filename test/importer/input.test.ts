@@ -100,7 +100,7 @@ test.each([
 
 test.each([
   ['index.js', false],
-  ['cli/main.js', false],
+  ['parts/program.js', false],
   ['parts/run-import.js', true],
 ])('%s loads the importer: %s', (entry, isLoaded) => {
   const files = new Set([new URL(`../../dist/${entry}`, import.meta.url).href])

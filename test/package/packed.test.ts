@@ -20,7 +20,7 @@ test('the package contains only what users run and read', () => {
 })
 
 const EXPECTED =
-  /^(?:package\.json|docs\/.+\.md|docs\/reference\/schema\.sql|docs\/(?:alerts|grafana|images)\/[\w-]+\.(?:yaml|json|png)|[A-Z]+\.md|examples\/(?:[\w-]+\/)*(?:[\w.-]+\.(?:tsx?|json|html)|public\/\w+\.(?:html|js)|drizzle\/\w+\.sql|README\.md)|dist\/(?:[\w-]+\/)*[\w-]+\.(?:c?js(?:\.map)?|d\.ts|d\.cts)|dist\/dashboard\/THIRD-PARTY-LICENSES\.md|dist\/new-database\.br)$/
+  /^(?:package\.json|docs\/.+\.md|docs\/reference\/schema\.sql|docs\/(?:alerts|grafana|images)\/[\w-]+\.(?:yaml|json|png)|[A-Z]+\.md|examples\/(?:[\w-]+\/)*(?:[\w.-]+\.(?:tsx?|json|html)|public\/\w+\.(?:html|js)|drizzle\/\w+\.sql|README\.md)|dist\/(?:[\w-]+\/)*[\w-]+\.(?:c?js|js\.map|d\.ts|d\.cts)|dist\/dashboard\/THIRD-PARTY-LICENSES\.md|dist\/new-database\.br)$/
 
 test('the migrations in the package equal the files of the repository', async () => {
   const packed = join(app.millrace, 'dist', 'parts', 'packed-migrations.js')

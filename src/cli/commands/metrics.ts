@@ -1,4 +1,3 @@
-import { createServer } from 'node:http'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
@@ -61,6 +60,8 @@ async function serve(
   output: Output,
 ): Promise<void> {
   const signal = shutdownSignal()
+  // An import of `node:http` also loads Node's `fetch` library, which would delay every command.
+  const { createServer } = process.getBuiltinModule('node:http')
   const server = createServer((request, response) => void node(request, response))
   const url = await listen(server, address)
   output.document({ url }, () => `Metrics for Prometheus: ${url}`)

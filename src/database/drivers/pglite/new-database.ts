@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
+import { getBuiltinModule } from 'node:process'
 import { promisify } from 'node:util'
-import { brotliDecompress } from 'node:zlib'
 import { releasedMigrations } from '../../migration-files.ts'
 import { importUnbundled } from './unbundled.ts'
 
@@ -68,6 +68,8 @@ export async function readNewDatabase(hasTables: boolean): Promise<NewDatabase |
     const { migrations, path } = await importUnbundled<PackedDatabase>(MODULE)
     const released = await releasedMigrations()
     if (migrations.join() !== released.map(({ checksum }) => checksum).join()) return undefined
+    // Not imported, because a program that uses a server does not need it.
+    const { brotliDecompress } = getBuiltinModule('node:zlib')
     const bytes = await promisify(brotliDecompress)(await readFile(path), {
       chunkSize: CHUNK_BYTES,
     })
