@@ -97,7 +97,7 @@ export function unstableRates(samples: readonly Sample[]): readonly string[] {
   return [...rounds].flatMap(([what, ofOne]) =>
     spreadFailures(
       what,
-      ofOne.flatMap(({ figures }) => figures.rate ?? []),
+      ofOne.flatMap(({ figures }) => figures['rate'] ?? []),
     ),
   )
 }
