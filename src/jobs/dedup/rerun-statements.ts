@@ -25,34 +25,8 @@ export interface ReleasedRow {
 /** The batch size of one statement. If it releases this many, there may be more. */
 export const RELEASE_BATCH_SIZE = 500
 
-// Up to this many held jobs of a key are always sorted.
-const MAX_SHORT_LINE = 10
-
 /**
- * The front of a long line of held jobs of the key `k`, or no row. No index has them in the order of their inputs, and a sort
- * for each release would cost their square. Ids usually have that order, but callers may choose them, and a merge gives an old id
- * a new input. So the first sibling counts only if the job with the input before it has completed.
- */
-const FRONT_OF_LINE = `
-      select r.tid, j.*
-      from (
-        select ctid as tid, job_id, reason from millrace.ready
-        where (select true from held offset ${MAX_SHORT_LINE} limit 1) and kind = k.kind and dedup_key = k.dedup_key and sibling > ''
-        order by sibling
-        limit 1
-      ) r
-      ${jobOf('r', 'j')}
-      where r.reason = 'rerun' and j.input_at is not null and coalesce((
-        select (select f.state from millrace.finished f where f.job_id = p.id order by f.job_id limit 1) is not distinct from 'completed'
-        from millrace.jobs p
-        where p.kind = k.kind and p.dedup_key = k.dedup_key and p.input_at is not null and (p.input_at, p.id) < (j.input_at, j.id)
-        order by p.input_at desc, p.id desc
-        limit 1
-      ), true)`
-
-/**
- * The held job of the key `k` that may start next. Any others then wait for that one. The sort runs only if the front of
- * the line gives no such job.
+ * The held job of the key `k` that may start next. Any others then wait for that one.
  *
  * The limit of `held` bounds the sort, but keeps arbitrary jobs, and they may all wait for one that it has left out. So
  * the first sibling is added, which waits for no held job.
@@ -64,22 +38,20 @@ const NEXT_OF_KEY = `cross join lateral (
       limit ${RELEASE_BATCH_SIZE}
     )
     select j.tid
-    from (${FRONT_OF_LINE}
-      union all (
-        select r.tid, j.*
-        from (
-          select tid, job_id from held
-          union all (
-            select ctid, job_id from millrace.ready
-            where (select count(*) from held) = ${RELEASE_BATCH_SIZE}
-              and kind = k.kind and dedup_key = k.dedup_key and sibling > '' and (reason = 'rerun') is true
-            order by sibling
-            limit 1
-          )
-        ) r
-        ${jobOf('r', 'j')}
-        order by ${inputOrder('j')}
-      )
+    from (
+      select r.tid, j.*
+      from (
+        select tid, job_id from held
+        union all (
+          select ctid, job_id from millrace.ready
+          where (select count(*) from held) = ${RELEASE_BATCH_SIZE}
+            and kind = k.kind and dedup_key = k.dedup_key and sibling > '' and (reason = 'rerun') is true
+          order by sibling
+          limit 1
+        )
+      ) r
+      ${jobOf('r', 'j')}
+      order by ${inputOrder('j')}
       offset 0
     ) j
     where ${blockerOf('j')} is null

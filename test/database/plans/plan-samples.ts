@@ -311,8 +311,6 @@ export const SAMPLES: readonly PlanSample[] = [
     'ready_rerun',
     'leases_key',
     'jobs_pkey',
-    'jobs_inputs',
-    'finished_pkey',
   ]),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
     'journal_job',
@@ -320,8 +318,6 @@ export const SAMPLES: readonly PlanSample[] = [
     'ready_rerun',
     'leases_key',
     'jobs_pkey',
-    'jobs_inputs',
-    'finished_pkey',
   ]),
   hot(enqueuedJobs, { ids: ids('R'), asked_at: now }, ['jobs_pkey']),
   hot(pruneJobs, { most: 1_000, now }, [

@@ -5,12 +5,10 @@ import { defineJob, typed } from '../../../src/index.ts'
 import { releaseRerunsOf } from '../../../src/jobs/dedup/rerun-statements.ts'
 import { gate } from '../../support/gate.ts'
 import { countRows, manualSetup, NOON } from '../../support/mill.ts'
-import type { Setup } from '../../support/mill.ts'
 import { readsOf } from '../../support/reads.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { isListening } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
-import { claimOnly, completeAll } from './claims.ts'
 
 const save = defineJob('save', { input: typed<number>(), dedup: (n) => `k${n}` })
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
@@ -50,23 +48,17 @@ async function pagesPerRelease(count: number): Promise<number> {
   await t.sql.query("update ready set reason = 'rerun', due_at = 'infinity'")
   // The lookups then start behind the former versions of those rows.
   await t.sql.query("update jobs set created_at = created_at + interval '1 s'")
-  const keys = range(count).map((n) => `k${n}`)
-  return (await pagesOfRelease(t, keys)) / count
-}
-
-async function pagesOfRelease(t: Setup, dedupKeys: readonly string[]): Promise<number> {
-  const keys = JSON.stringify(dedupKeys.map((key) => ({ kind: 'save', dedup_key: key })))
+  const keys = JSON.stringify(range(count).map((n) => ({ kind: 'save', dedup_key: `k${n}` })))
   const params = { keys, hint_until: '-infinity', now: new Date(NOON + 2_000).toISOString() }
   const { text, values } = bind(releaseRerunsOf, params, createNamespace(t.schema))
   await t.sql.query(
     'begin; set local enable_seqscan = off; set local enable_bitmapscan = off; set local jit = off',
   )
   const { pages } = await readsOf(t.sql, async () => {
-    const { rows } = await t.sql.query(text, [...values])
-    expect(rows).toMatchObject([{ released: dedupKeys.length }])
+    expect((await t.sql.query(text, [...values])).rows).toMatchObject([{ released: count }])
   })
   await t.sql.query('rollback')
-  return pages
+  return pages / count
 }
 
 test(
@@ -76,35 +68,3 @@ test(
     expect((await pagesPerRelease(4_000)) / (await pagesPerRelease(400))).toBeLessThan(1.5)
   },
 )
-
-test('the release of a job does not look up all held jobs of its key', async () => {
-  await using t = await manualSetup()
-  await t.mill.enqueueMany(save, range(300))
-  await t.sql.query(`
-    update ready set reason = 'rerun', due_at = 'infinity', dedup_key = 'k', sibling = job_id;
-    update jobs set dedup_key = 'k'`)
-  expect(await pagesOfRelease(t, ['k'])).toBeLessThan(300)
-})
-
-test('a long line of held jobs keeps the order of its inputs, whatever their ids are', async () => {
-  await using t = await manualSetup()
-  const apart = defineJob('save', {
-    input: typed<number>(),
-    dedup: 'k',
-    merge: () => 'independent',
-  })
-  const inputs = range(14)
-  await t.mill.enqueue(apart, -1)
-  const running = await claimOnly(t, apart)
-  for (const n of inputs) await t.mill.enqueue(apart, n)
-  // As if the caller had chosen the ids.
-  await t.sql.query(
-    `
-    update jobs set input_at = $1::timestamptz + (100 - payload::text::int) * interval '1 ms'
-    where id <> $2`,
-    [new Date(NOON), running.id],
-  )
-  await t.sql.query("update ready set reason = 'rerun', due_at = 'infinity', sibling = job_id")
-  await running.complete(undefined)
-  expect((await completeAll(t, apart)).flat()).toEqual(inputs.toReversed())
-})
