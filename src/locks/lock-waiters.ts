@@ -109,13 +109,9 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
       hasConnected = true
       uncertain.delete(first)
       if (!isTaken(row)) return pauseAfter(row)
-      if (!remove(first)) {
-        track(release(first))
-        return 0
-      }
-      first.resolve(row)
-      // An attempt for the next waiter would fail now.
-      return waiters.length > 0 ? pauseAfter({ held_until: row.expires_at, ahead: 0 }) : 0
+      if (remove(first)) first.resolve(row)
+      else track(release(first))
+      return 0
     } catch (error) {
       onLostResponse(first, error)
       // A login that fails at the first attempt is reported at once, as for any other call.
@@ -151,10 +147,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
     else track(release(first))
   }
 
-  function pauseAfter({
-    held_until: heldUntil,
-    ahead,
-  }: Pick<TakeRow, 'held_until' | 'ahead'>): number {
+  function pauseAfter({ held_until: heldUntil, ahead }: TakeRow): number {
     options.onWaiting()
     const maxPauseMs = options.isListening()
       ? HEARTBEAT_INTERVAL_MS
