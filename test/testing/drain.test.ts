@@ -117,6 +117,17 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     expect(await ended).toMatchObject({ state: 'completed' })
   })
 
+  test('many waits end with a drain, also those for cancelled jobs', async () => {
+    await using mill = await open()
+    const names = Array.from({ length: 30 }, (_, index) => `user ${index}`)
+    const ids = (await mill.enqueueMany(remind, names)).map(({ id }) => id)
+    const ended = Promise.all(ids.map((id) => mill.jobs.wait(id)))
+    await mill.leaks()
+    await mill.jobs.cancel(ids.slice(1))
+    await mill.drain(handlers)
+    expect((await ended).filter(({ state }) => state === 'cancelled')).toHaveLength(29)
+  })
+
   test('a running handler times out when the clock moves, and is notified of a cancel', async () => {
     await using mill = await open()
     await mill.enqueue(remind, 'slow', { timeout: '1h' })
