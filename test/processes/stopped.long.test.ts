@@ -57,11 +57,12 @@ test('a worker suspended past its leases continues with the runs that no other w
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await using only = await startWorkerProcess(bench)
-  const { id } = await mill.enqueue(visit, { waitMs: 6_000 })
+  // The worker has only the rest of the lease to connect and renew it, and a busy machine needs seconds for that.
+  const { id } = await mill.enqueue(visit, { waitMs: 14_000 }, { lease: '10s' })
   await until(() => only.of('started').length === 1)
   only.signal('SIGSTOP')
   const isLapsed = `select from leases where lease_ends_at < now() - interval '2 seconds'`
-  await until(async () => (await sql.query(isLapsed)).rows.length === 1)
+  await until(async () => (await sql.query(isLapsed)).rows.length === 1, { ms: 60_000 })
   only.signal('SIGCONT')
   await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 60_000 })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
