@@ -137,6 +137,34 @@ test('among many waits, a new one checks only its own job, and the others keep t
   await newWait
 })
 
+test('the polls of other waits do not lengthen the interval of a new one', async () => {
+  await using t = await manualSetup({ wake: 'poll' })
+  const { mill, clock } = t
+  const { id } = await mill.enqueue(add, [1])
+  const { id: otherId } = await mill.enqueue(add, [2])
+  using statements = watchStatements(t.schema)
+  const ended = mill.jobs.wait(id)
+  await until(() => statements.count('ended_jobs') > 0)
+  async function pollAfter(cause: () => unknown): Promise<void> {
+    const checks = statements.count('ended_jobs')
+    cause()
+    await until(() => statements.count('ended_jobs') > checks, { every: 1 })
+  }
+
+  // Six doublings would reach the longest interval, of one second.
+  const stop = new AbortController()
+  for (let round = 0; round < 8; round += 1)
+    await pollAfter(() => mill.jobs.wait(otherId, { signal: stop.signal }).catch(() => undefined))
+  stop.abort()
+  await statements.quiet(20)
+  await pollAfter(() => clock.advance(100))
+  await statements.quiet(20)
+
+  await mill.jobs.cancel(id)
+  clock.advance(500)
+  expect(await ended).toMatchObject({ state: 'cancelled' })
+})
+
 test('a wait rejects after its timeout, and the job continues', { tags: ['slow'] }, async () => {
   await using bench = await manualSetup()
   const { mill, clock, schema } = bench
