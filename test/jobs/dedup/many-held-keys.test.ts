@@ -9,6 +9,7 @@ import { readsOf } from '../../support/reads.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { isListening } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
+import { completeAll } from './claims.ts'
 
 const save = defineJob('save', { input: typed<number>(), dedup: (n) => `k${n}` })
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
@@ -66,5 +67,25 @@ test(
   { tags: ['slow'] },
   async () => {
     expect((await pagesPerRelease(4_000)) / (await pagesPerRelease(400))).toBeLessThan(1.5)
+  },
+)
+
+test(
+  'a long line of held jobs starts in the order of its inputs, although the newest has the lowest id',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const apart = defineJob('save', {
+      input: typed<number>(),
+      dedup: 'k',
+      merge: () => 'independent',
+    })
+    for (const n of range(14)) await t.mill.enqueue(apart, n, { delay: '1s' })
+    await t.mill.enqueue(apart, 14)
+    await t.mill.enqueue(apart, 15, { delay: '2s', id: '01ARZ3NDEKTSV4RRFFQ69G5FAV' })
+    expect(await completeAll(t, apart)).toEqual([[14]])
+
+    t.clock.advance(2_000)
+    expect((await completeAll(t, apart)).flat()).toEqual([...range(14), 15])
   },
 )
