@@ -40,7 +40,7 @@ export function settlementOf(
     queue,
     worker,
     outcome: update.outcome,
-    dedup_key: null,
+    dedup_key: row.dedup_key,
     update,
     leaseEndsAt,
     options,

@@ -33,7 +33,8 @@ test('a claimed job is complete, whatever columns the response left out', () => 
   const response = {
     ids: 'A,C,B',
     due: [NOON * 1_000, NOON * 1_000, NOON * 1_000 + 1].join(','),
-    unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}', 'key']]),
+    keys: JSON.stringify([null, 'usual', 'key']),
+    unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}']]),
     created: [NOON - 5, NOON - 7].join(','),
     body_ids: 'A,B',
     payloads: ['1', '{"of":"B"}'].join(RECORD_SEPARATOR),
@@ -44,7 +45,7 @@ test('a claimed job is complete, whatever columns the response left out', () => 
     claimedRows(response, { claim: 1, defaults: DEFAULTS, now: NOON }).map(toPlainRow),
   ).toEqual([
     row({ job_id: 'A', decoded: 1, created_at: NOON - 5 }),
-    row({ job_id: 'C' }),
+    row({ job_id: 'C', dedup_key: 'usual' }),
     row({
       job_id: 'B',
       kind: 'call',
@@ -72,6 +73,7 @@ test.each([
     ids: 'A,B',
     due: '0,0',
     created: '0,0',
+    keys: null,
     unusual: null,
     body_ids: 'A,B',
     payloads: payloads.join(RECORD_SEPARATOR),
@@ -99,6 +101,7 @@ test('the next claim takes its defaults from the last job, and an empty claim ch
     ids: null,
     due: null,
     created: null,
+    keys: null,
     unusual: null,
     body_ids: null,
     payloads: null,
@@ -134,11 +137,11 @@ test('the response of a claim leaves out values that equal the defaults, and has
     return [parseArray(response?.unusual), parseArray(response?.stamps)]
   }
   expect(await claim('default', 5)).toEqual([
-    [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null, null]],
+    [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null]],
     [[stamped.id, '{"failures":2,"chosen":["failures"]}', null, null]],
   ])
   expect(await claim('calls', 0)).toEqual([
-    [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null, null]],
+    [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null]],
     [[called.id, '{"failures":50,"leaseMs":5000,"backoff":{"capMs":600000}}', null, null]],
   ])
   expect(await claim('default', 5)).toEqual([[], []])

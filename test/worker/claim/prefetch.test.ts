@@ -118,7 +118,7 @@ test('large payloads that were decoded with their claim count by the length of t
   const payloads = ids
     .replaceAll(/\d/g, `"${'x'.repeat(20_000)}"`)
     .replaceAll(',', RECORD_SEPARATOR)
-  const nothingElse = { unusual: null, is_truncated: false, stamps: null }
+  const nothingElse = { keys: null, unusual: null, is_truncated: false, stamps: null }
   const response = { ids, due: ids, created: ids, body_ids: ids, payloads, ...nothingElse }
   const { kind, queue, priority, lease_ms } = CLAIMED
   const defaults = { kind, queue, priority, lease_ms, options: null }

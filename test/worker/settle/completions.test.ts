@@ -58,7 +58,6 @@ async function outcome(t: ManualSetup, complete: Complete, keepMs: number | null
   const kept = await t.sql.query<{ job_id: string }>('select * from finished')
   return {
     applied: result?.applied,
-    told: namesIn(result?.told),
     named: namesIn(result?.named),
     left: left.rows.map((row) => named(row.job_id)).toSorted(),
     kept: kept.rows
@@ -83,7 +82,6 @@ test.each([null, 0, 60_000])(
     const [general, ...others] = outcomes
     expect(general).toMatchObject({
       applied: 2,
-      told: ['keyed'],
       named: ['plain', 'keyed'],
       left: ['earlier', 'later', 'others'],
       kept: [{ job_id: 'keyed' }, { job_id: 'plain' }],

@@ -3,7 +3,7 @@ import type { Statement } from '../../../database/statement.ts'
 import { startable } from '../../../jobs/inspect/explain/capacity-statements.ts'
 import { completing, selectResult } from '../../settle/complete-statements.ts'
 import type { CompleteParams } from '../../settle/complete-statements.ts'
-import type { SettleResult } from '../../settle/settle-statements.ts'
+import type { PassedKeys, SettleResult } from '../../settle/settle-statements.ts'
 import { IS_UNLOCKED } from '../../lease/locked-leases.ts'
 import { bodiesOf, LEASE, RESPONSE_COLUMNS, responseFrom, take } from '../send/claim-statements.ts'
 import type { ClaimDefaultParams, PackedJobs } from '../send/claim-statements.ts'
@@ -22,7 +22,7 @@ export type OfferParams =
   | { readonly has_share: boolean }
   | { readonly mark_due: string; readonly mark_id: string }
 
-export interface HandOverResponse extends SettleResult, PackedJobs {
+export interface HandOverResponse extends SettleResult, PassedKeys, PackedJobs {
   /** A JSON object with a `Predecessor` for the id of each leased job. */
   readonly predecessors: string | null
 }
@@ -157,8 +157,8 @@ const CHOSEN_IN_GROUPS = `
 // - `in_groups` locks the first due job of each group, unless its queue has a limit, or priorities have to take turns.
 // - `chosen` has both. A message is due from now on. If it is outranked, the worker returns it. A key with a share then
 //   keeps its position, or each urgent job would send it to the end of the queue.
-const handingOver = (parts: string, chosen: string, keyCondition?: string): string => `
-${completing(` and ${IS_UNLOCKED}`, ', priority, lease_ends_at, limited_queue').trim()},
+const handingOver = (parts: string, chosen: string, passedOn = 'null::text'): string => `
+${completing(` and ${IS_UNLOCKED}`, ', dedup_key, priority, lease_ends_at, limited_queue').trim()},
 offered as materialized (
   select
     c.*, (offer -> 'has_share')::boolean as has_share, (offer ->> 'mark_due')::timestamptz as mark_due,
@@ -169,13 +169,13 @@ offered as materialized (
 chosen as materialized (${chosen}
 ),${bodiesOf('chosen')},${take(LEASE, { dueAt: `${ofChosen('due_at')}::timestamptz`, limitedQueue: ofChosen('limited_queue') })}
 select
-  result.*, ${RESPONSE_COLUMNS},
+  result.*, ${passedOn} as passed_on, ${RESPONSE_COLUMNS},
   (select json_object_agg(job_id, json_build_array(after_id, is_outranked))::text from chosen) as predecessors${responseFrom('true')}
-cross join (${selectResult('(select count(*) from x)', keyCondition)}
+cross join (${selectResult('(select count(*) from x)')}
 ) result`
 
 // These keys need no `take_turns`.
-const IS_NOT_PASSED = ' and (job_id in (select after_id from messages)) is not true'
+const PASSED_ON = '(select json_agg(after_id)::text from messages)'
 const IS_UNLIMITED = 'o.limited_queue is null'
 const HAS_NO_LIMIT = `${IS_UNLIMITED} or ${hasNoLimit('o.limited_queue')} and ${hasNoLimit('o.queue')}`
 
@@ -184,14 +184,14 @@ export const completeAndHandOver: Statement<HandOverParams, HandOverResponse> = 
   handingOver(
     `${CAPACITY},${nextMessages(HAS_NO_LIMIT)},${NEXT_IN_GROUPS}`,
     `${CHOSEN_MESSAGES}\n  union all${CHOSEN_IN_GROUPS}`,
-    IS_NOT_PASSED,
+    PASSED_ON,
   ),
 )
 
 // For a single job, the server spends most of its time on setting up the plan. So the usual cases omit the other parts.
 export const completeAndHandOverKeys: Statement<HandOverParams, HandOverResponse> = statement(
   'complete_and_hand_over_keys',
-  handingOver(nextMessages(IS_UNLIMITED), CHOSEN_MESSAGES, IS_NOT_PASSED),
+  handingOver(nextMessages(IS_UNLIMITED), CHOSEN_MESSAGES, PASSED_ON),
 )
 
 export const completeAndHandOverGroups: Statement<HandOverParams, HandOverResponse> = statement(

@@ -13,7 +13,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
  *
  *   ids:      'A,B,C'
  *   payloads: '{"to":1}␞{"to":2}␞{"to":3}'
- *   unusual:  '[["B","mail","default",0,60000,1,0,null,null]]'   B has priority 0
+ *   unusual:  '[["B","mail","default",0,60000,1,0,null]]'   B has priority 0
  *
  * The defaults are those of the last job claimed. If they are wrong, the response is only longer.
  */
@@ -66,6 +66,7 @@ export function claimedRows(
 ): readonly ClaimedRow[] {
   if (response === undefined || response.ids === null) return []
   const due = parseArray<number>(inBrackets(response.due))
+  const keys = parseArray<string | null>(response.keys)
   const payloads = parsePayloads(response)
   const claimInfo = {
     now,
@@ -79,14 +80,15 @@ export function claimedRows(
   )
   const stamps = new Map(parseArray<Stamp>(response.stamps).map((stamp) => [stamp[0], stamp]))
   const { kind, queue, priority, lease_ms } = defaults
-  // A usual job is in its first run, and has no failures, carry or dedup key.
-  const usual = sharedFrom(['', kind, queue, priority, lease_ms, 1, 0, null, null], claimInfo)
+  // A usual job is in its first run, and has no failures or carry.
+  const usual = sharedFrom(['', kind, queue, priority, lease_ms, 1, 0, null], claimInfo)
   return split(response.ids, ',').map((id, index) => {
     const stamp = stamps.get(id)
     const payload = payloads.indexOf(id, index)
     return new Claimed(unusual.get(id) ?? usual, {
       job_id: id,
       due_at: (due[index] ?? 0) / 1_000,
+      dedup_key: keys[index] ?? null,
       bodyIndex: payload,
       payload: payloads.texts[payload] ?? null,
       decoded: payloads.values[payload],
@@ -101,6 +103,7 @@ export function claimedRows(
 class Claimed implements ClaimedRow {
   readonly job_id: string
   readonly due_at: number
+  readonly dedup_key: string | null
   payload: string | null
   decoded: unknown
   readonly options: string | null
@@ -113,6 +116,7 @@ class Claimed implements ClaimedRow {
   constructor(shared: Shared, own: OwnValues) {
     this.job_id = own.job_id
     this.due_at = own.due_at
+    this.dedup_key = own.dedup_key
     this.payload = own.payload
     this.decoded = own.decoded
     this.options = own.options
@@ -125,10 +129,6 @@ class Claimed implements ClaimedRow {
 
   get created_at(): number {
     return this.#shared.created.at(this.#bodyIndex) ?? this.due_at
-  }
-
-  get dedup_key(): string | null {
-    return this.#shared.dedup_key
   }
 
   get run(): number {
@@ -168,7 +168,10 @@ class Claimed implements ClaimedRow {
   }
 }
 
-type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 'options'> & {
+type OwnValues = Pick<
+  ClaimedRow,
+  'job_id' | 'due_at' | 'dedup_key' | 'payload' | 'decoded' | 'options'
+> & {
   readonly input_version: number | null
   readonly scheduled_at: number | null
   readonly bodyIndex: number
@@ -195,7 +198,7 @@ export function hasOmittedValues({ payload, carry }: ClaimedRow): boolean {
 }
 
 type Shared = Omit<ClaimDefaults, 'options'> &
-  Pick<ClaimedRow, 'run' | 'failures' | 'carry' | 'dedup_key'> &
+  Pick<ClaimedRow, 'run' | 'failures' | 'carry'> &
   Pick<ClaimInfo, 'claim' | 'meanLength' | 'created'> & { readonly leaseEndsAt: number }
 
 interface ClaimInfo extends Omit<SentClaim, 'defaults'> {
@@ -205,7 +208,7 @@ interface ClaimInfo extends Omit<SentClaim, 'defaults'> {
 
 // With a spread V8 would give the objects different shapes, and reading thousands of them would be slower.
 function sharedFrom(
-  [, kind, queue, priority, lease_ms, run, failures, carry, dedup_key]: UnusualJob,
+  [, kind, queue, priority, lease_ms, run, failures, carry]: UnusualJob,
   { now, claim, leaseMs, meanLength, created }: ClaimInfo,
 ): Shared {
   return {
@@ -220,7 +223,6 @@ function sharedFrom(
     run,
     failures,
     carry,
-    dedup_key,
   }
 }
 

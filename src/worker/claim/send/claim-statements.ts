@@ -14,7 +14,7 @@ export const NO_CLAIM = 0
  * eleven columns for each job, most of them always the same, the client needs twice as long
  * (ADR 13). Each string is null if no job was due.
  *
- * `ids` and `due` have one order, and `body_ids`, `created` and `payloads` another, so that the server need
+ * `ids`, `due` and `keys` have one order, and `body_ids`, `created` and `payloads` another, so that the server need
  * not join them.
  */
 export interface ClaimResponse {
@@ -22,6 +22,8 @@ export interface ClaimResponse {
   readonly ids: string | null
   /** When each job was due, in microseconds since the epoch, separated by commas. */
   readonly due: string | null
+  /** A JSON array with the dedup key of each job. Null if none has one. */
+  readonly keys: string | null
   /** A JSON array of `UnusualJob`: the jobs that differ from the defaults. */
   readonly unusual: string | null
   /** The jobs that have a payload, separated by commas. `SAME_IDS` if that equals `ids`. */
@@ -48,7 +50,6 @@ export type UnusualJob = readonly [
   run: number,
   failures: number,
   carry: string | null,
-  dedupKey: string | null,
 ]
 
 export type Stamp = readonly [
@@ -183,9 +184,9 @@ from (
   select
     string_agg(l.job_id, ',') as ids,
     string_agg((date_part('epoch', greatest(l.due_at, 'epoch')) * 1000000)::int8::text, ',') as due,
+    case when count(l.dedup_key) > 0 then json_agg(l.dedup_key)::text end as keys,
     json_agg(json_build_array(
-      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessLong('c.carry', CARRY_TEXT))},
-      l.dedup_key
+      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures, l.carry
     )) filter (where (
       l.kind = $usual_kind::text
       and l.queue = $usual_queue::text
@@ -193,9 +194,9 @@ from (
       and l.lease_ms = $usual_lease_ms::float8
       and l.run = 1
       and l.failures = 0
-      and l.dedup_key is null
+      and l.carry is null
     ) is not true)::text as unusual
-  from leased l
+  from (select l.*,${carryOf(unlessLong('c.carry', CARRY_TEXT))} as carry from leased l offset 0) l
 ) lists
 cross join (
   select

@@ -169,9 +169,8 @@ export abstract class RunData implements ActiveRun {
     return this.update.outcome
   }
 
-  /** The claim does not read it. If there is one, the settling statement returns it. */
-  get dedup_key(): null {
-    return null
+  get dedup_key(): string | null {
+    return this.row.dedup_key
   }
 
   get options(): string | null {
