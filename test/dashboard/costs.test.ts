@@ -2,7 +2,6 @@ import { defineJob, typed } from 'millrace'
 import { expect, test, vi } from 'vitest'
 import { findQueryValues } from '../../src/core/query-errors.ts'
 import { createJobSearch } from '../../src/dashboard/search/job-search.ts'
-import { JSON_TOKEN } from '../../src/dashboard/search/json-tokens.ts'
 import { hideSecrets } from '../../src/dashboard/secrets/hide-secrets.ts'
 import { createRedaction } from '../../src/dashboard/secrets/redaction.ts'
 import { manualSetup } from '../support/mill.ts'
@@ -30,7 +29,7 @@ async function redactedItems(length: number): Promise<number> {
   await board.mill.enqueue(order, { token: 'secret', items })
   using replaceAll = vi.spyOn(String.prototype, 'replaceAll')
   const { json } = await board.get('api/jobs')
-  const count = replaceAll.mock.contexts.filter((text) => text === 'title').length
+  const count = replaceAll.mock.contexts.filter((text) => text === 'Blue shirt').length
   const preview = `${JSON.stringify({ token: 'hidden', items }).slice(0, 160)}…`
   expect(json).toMatchObject({ items: [{ preview }] })
   return count
@@ -61,13 +60,13 @@ function scans(substring: string): number {
     createRedaction({ redact: hideSecrets, isDefault: true }, true),
   )
   const input = '{"name":"Ada","token":"abc123"}'
-  using matchAll = vi.spyOn(String.prototype, 'matchAll')
+  using match = vi.spyOn(String.prototype, 'match')
   expect(search?.accepts?.({ kind: 'order', dedupKey: 'order 7', input })).toBe(true)
-  return matchAll.mock.calls.filter(([pattern]) => pattern === JSON_TOKEN).length
+  return match.mock.contexts.filter((text) => text === input).length
 }
 
 test('a search compares a key with the secrets of its input only if it looks for that key', () => {
-  expect([scans('ada'), scans('order 7')]).toEqual([1, 3])
+  expect([scans('ada'), scans('order 7')]).toEqual([0, 1])
 })
 
 test('no pattern is copied for a string without a query', () => {

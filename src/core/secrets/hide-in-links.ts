@@ -20,7 +20,9 @@ const TELEGRAM_BOT = /(\/bot\d{1,20}:)[\w-]{20,}/g
  * is part of a URL and does not look like an id.
  */
 export function hideInLinks(text: string): string {
-  return text.replaceAll(TELEGRAM_BOT, `$1${HIDDEN}`).replaceAll(LINK, (link) => {
+  const result = text.replaceAll(TELEGRAM_BOT, `$1${HIDDEN}`)
+  if (result.search(SEGMENT) === -1) return result
+  return result.replaceAll(LINK, (link) => {
     if (FRAME.test(link)) return link
     const purposeAt = link.search(PURPOSE)
     const isUrl = /https?:\/\/|^[\w-]+\.[\w.-]+\//i.test(link)

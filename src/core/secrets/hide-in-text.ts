@@ -72,6 +72,8 @@ export function hideInError(error: ErrorText): ErrorText & { readonly stack: str
 function hideCredentials(text: string): string {
   let result = hideNamedValues(text.replaceAll(PRIVATE_KEY, HIDDEN))
   for (const pattern of OTHER_SYNTAXES) {
+    // A replacement by a function costs more than the search of a short string, even without a match.
+    if (result.search(pattern) === -1) continue
     result = result.replaceAll(pattern, (match, ...[before, name = '', value = '']: string[]) =>
       isSecretName(name, /^\d+$/.test(value)) ? `${before}${HIDDEN}` : match,
     )
@@ -91,6 +93,7 @@ function hideCredentials(text: string): string {
 }
 
 function hideNamedValues(text: string): string {
+  if (text.search(NAME) === -1) return text
   let result = ''
   let copied = 0
   for (const { 0: match, 1: name = '', 2: separator, index } of text.matchAll(NAME)) {

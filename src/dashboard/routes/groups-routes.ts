@@ -5,7 +5,7 @@ import { timeOrNull } from './job-response.ts'
 import { checkSeesGroups } from './jobs-filter.ts'
 import { toLimitsResponse } from './limits-response.ts'
 import { cachedRoute } from '../route.ts'
-import { visibleGroup } from './visible-group.ts'
+import { createGroupRedaction } from './visible-group.ts'
 import type { Redacted } from '../api-types/values.ts'
 import { encodeCursor } from '../../core/contracts/list-cursors.ts'
 
@@ -40,6 +40,7 @@ export const groupsRoutes: Routes = {
 /** Leaves out hidden groups. A cursor by name contains that of the last group, so such a page must end with a visible one. */
 async function readGroups(queue: string, query: Query, context: RouteContext): Promise<GroupsPage> {
   const groups: GroupResponse[] = []
+  const visibleGroup = await createGroupRedaction(queue, context)
   let { cursor } = query
   for (let reads = 0; reads < MAX_READS; reads++) {
     const limit = reads === 0 ? query.limit : MAX_PAGE_SIZE
@@ -47,7 +48,7 @@ async function readGroups(queue: string, query: Query, context: RouteContext): P
       .groups(queue, { ...query, cursor, limit })
       .page()
     for (const record of items) {
-      const group = await visibleGroup(record.group, queue, context)
+      const group = visibleGroup(record.group)
       if (group === null) continue
       const last = groups.at(query.limit - 1)
       if (last !== undefined) return { groups, next: encodeCursor(last.group) }

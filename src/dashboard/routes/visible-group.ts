@@ -1,4 +1,3 @@
-import { joinActivity } from '../../metrics/kind-activity.ts'
 import type { Redacted } from '../api-types/values.ts'
 import type { RouteContext } from '../route.ts'
 
@@ -8,10 +7,18 @@ export async function visibleGroup(
   queue: string | undefined,
   context: RouteContext,
 ): Promise<Redacted | null> {
+  return (await createGroupRedaction(queue, context))(group)
+}
+
+/** `visibleGroup` for many groups of a queue. It finds the kinds once. */
+export async function createGroupRedaction(
+  queue: string | undefined,
+  context: RouteContext,
+): Promise<(group: string) => Redacted | null> {
   const { redaction } = context
-  if (redaction.isDefault) return redaction.name(group, 'group', [])
+  if (redaction.isDefault) return (group) => redaction.name(group, 'group', [])
   const kinds = await kindsOf(queue, context)
-  return kinds.length === 0 ? null : redaction.name(group, 'group', kinds)
+  return (group) => (kinds.length === 0 ? null : redaction.name(group, 'group', kinds))
 }
 
 /** The field `group` of a response about a queue. */
@@ -28,12 +35,13 @@ async function kindsOf(
   queue: string | undefined,
   { statsCache }: RouteContext,
 ): Promise<readonly string[]> {
-  const active = joinActivity(await statsCache.stats.get(), await statsCache.rates.get())
+  const { queues: current } = await statsCache.stats.get()
+  const { kinds: recent } = await statsCache.rates.get()
   const declared = (await statsCache.kinds.get()).map(({ kind, options, computed }) => ({
     kind,
     queue: computed.includes('queue') ? queue : (options.queue ?? 'default'),
   }))
-  const all = [...active.map(({ stats }) => stats), ...(await statsCache.totals.get()), ...declared]
+  const all = [...current, ...recent, ...(await statsCache.totals.get()), ...declared]
   const own = all.filter((each) => queue === undefined || each.queue === queue)
   return [...new Set(own.map(({ kind }) => kind))]
 }

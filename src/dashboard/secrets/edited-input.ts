@@ -41,9 +41,8 @@ function merge(place: Place, edit: Edit): unknown {
   if (isMap(stored) && isMap(shown) && isMap(edited)) {
     // A field that `redact` dropped stays, and one that the operator deleted goes.
     const names = [...new Set([edited, stored, shown].flatMap((map) => Object.keys(map)))]
-    const changed = names.filter((name) => isChangedAroundHidden(at(place, name)))
     const hasCopiedName = names.some((name) => edit.masks.has(name) && !Object.hasOwn(shown, name))
-    if (changed.length > 1 || hasCopiedName) throw refusal(place)
+    if (mayBeSwapped(names.map((name) => at(place, name))) || hasCopiedName) throw refusal(place)
     return Object.fromEntries(names.map((name) => [name, merge(at(place, name), edit)]))
   }
   if (Array.isArray(edited) && isEditOfOneItem(place))
@@ -63,13 +62,16 @@ function refusal({ path }: Place): HttpError {
   return new HttpError(400, 'INVALID_INPUT', message)
 }
 
-/** Two such objects may have been swapped, and would get each other's hidden values. */
-function isChangedAroundHidden(place: Place): boolean {
-  const { stored, shown, edited } = place
+/** Two changed objects with hidden values may have been swapped, and would get each other's. */
+function mayBeSwapped(fields: readonly Place[]): boolean {
+  const changed = fields.filter(isChangedAroundHidden)
+  // Unless the operator has replaced all of those values. That check reads a whole object, so it is the last one.
+  return changed.length > 1 && changed.filter((each) => !replacesAllMasks(each)).length > 1
+}
+
+function isChangedAroundHidden({ stored, shown, edited }: Place): boolean {
   if (!isContainer(shown) || !isContainer(edited)) return false
-  if (isDeepStrictEqual(stored, shown) || isDeepStrictEqual(edited, shown)) return false
-  // Unless the operator has replaced all of them.
-  return !replacesAllMasks(place)
+  return !isDeepStrictEqual(stored, shown) && !isDeepStrictEqual(edited, shown)
 }
 
 /** Two changed items may be two swapped ones too. */

@@ -5,8 +5,11 @@ import { HIDDEN, isSecretName } from '../../core/secrets/secret-names.ts'
  * Hides the values of properties with names like `password`, at any depth, and secrets inside other
  * strings. Works on the JSON text, so that large numbers, property order and duplicate properties are
  * preserved. `text` must be valid JSON.
+ *
+ * Only the strings that `isRelevant` accepts are searched for secrets. With it, the result must not be shown.
  */
-export function hideInJson(text: string): string {
+export function hideInJson(text: string, isRelevant?: (token: string) => boolean): string {
+  const isSecret = createNameCheck()
   const parts: string[] = []
   // The index up to which the text has been copied to `parts`.
   let copied = 0
@@ -28,15 +31,26 @@ export function hideInJson(text: string): string {
       replace(paired, at, `"${HIDDEN}"`)
     } else if (value === undefined) {
       const token = text.slice(at, end)
-      const redacted = hideInString(token)
+      const redacted = isRelevant?.(token) === false ? token : hideInString(token)
       if (redacted !== token) replace(at, end, redacted)
       at = end
-    } else if (isSecretName(nameOf(text.slice(at, end)), isCount(text, value))) {
+    } else if (isSecret(text.slice(at, end), isCount(text, value))) {
       at = endOfValue(text, value)
       replace(value, at, `"${HIDDEN}"`)
     } else at = value
   }
   return copied === 0 ? text : `${parts.join('')}${text.slice(copied)}`
+}
+
+/** The items of an array repeat their property names, so each is checked once. */
+function createNameCheck(): (token: string, isNumber: boolean) => boolean {
+  const [ofNumbers, ofOthers] = [new Map<string, boolean>(), new Map<string, boolean>()]
+  return (token, isNumber) => {
+    const known = isNumber ? ofNumbers : ofOthers
+    const isSecret = known.get(token) ?? isSecretName(nameOf(token), isNumber)
+    known.set(token, isSecret)
+    return isSecret
+  }
 }
 
 // A number, or an object of numbers, such as the `inputTokenDetails` of a language model. Its names are

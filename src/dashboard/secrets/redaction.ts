@@ -10,7 +10,7 @@ import type { Redacted } from '../api-types/values.ts'
 import { changedParts } from './changed-parts.ts'
 import { hideInJson } from './hide-in-json.ts'
 import type { RedactAbout, Redactor } from './redactor.ts'
-import { repeatsHiddenValue } from './repeats-hidden-value.ts'
+import { repeatsHiddenValue, repeatsSecret } from './repeats-hidden-value.ts'
 
 /** What a viewer who may not see payloads reads instead of the message of an error. */
 export const HIDDEN_MESSAGE = 'message hidden, as it may quote payloads'
@@ -40,8 +40,11 @@ export interface Redaction {
   document(stored: unknown, about: RedactAbout, isFull?: boolean): DocumentResponse | null
   /** A chunk of live output, which each of these kinds redacts in turn. */
   chunk(value: unknown, kinds: readonly string[]): { text: Redacted; isText: boolean }
-  /** A dedup or outbox key, or `hidden`. It usually comes from the input, and is also hidden if it repeats a hidden value of that. */
-  key(key: string | null, kind: string, input: InputTexts): Redacted | null
+  /**
+   * A dedup or outbox key, or `hidden`. It usually comes from the input, and is also hidden if it repeats a hidden value of that.
+   * A caller that has not redacted the input passes only its stored text.
+   */
+  key(key: string | null, kind: string, input: InputTexts | string): Redacted | null
   /** A group, a lock name or a declared key, if none of these kinds hides it. A masked name would be sent back as a real one. */
   name(name: string, part: 'group' | 'lock' | 'key', kinds: readonly string[]): Redacted | null
 }
@@ -112,6 +115,12 @@ export function createRedaction({ redact, isDefault }: Redactor, seesPayloads: b
     return mark(shown + applyToText(rest, about, whole))
   }
 
+  function repeatsInput(key: string, kind: string, input: InputTexts | string): boolean {
+    if (typeof input !== 'string') return repeatsHiddenValue(key, input)
+    if (isDefault) return repeatsSecret(key, input)
+    return repeatsHiddenValue(key, { stored: input, shown: json(input, { kind, part: 'input' }) })
+  }
+
   const followsCauses = isDefault || !seesPayloads
   return {
     isDefault,
@@ -142,7 +151,7 @@ export function createRedaction({ redact, isDefault }: Redactor, seesPayloads: b
     },
     key(key, kind, input) {
       if (key === null || !seesPayloads) return null
-      const isShown = apply(key, 'key', [kind]) === key && !repeatsHiddenValue(key, input)
+      const isShown = apply(key, 'key', [kind]) === key && !repeatsInput(key, kind, input)
       return mark(isShown ? key : HIDDEN)
     },
     name(name, part, kinds) {
