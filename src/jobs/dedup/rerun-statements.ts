@@ -2,7 +2,7 @@ import { sqlOption } from '../../core/job-options.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { sqlSendHint } from '../../database/notifier/relay-statements.ts'
-import { statement } from '../../database/statement.ts'
+import { readyRow, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { blockerOf, inputOrder, isExclusive, jobOf } from './key-rules.ts'
@@ -29,28 +29,28 @@ export const RELEASE_BATCH_SIZE = 500
  * The held job of the key `k` that may start next. Any others then wait for that one.
  *
  * The limit of `held` bounds the sort, but keeps arbitrary jobs, and they may all wait for one that it has left out. So
- * the first sibling is added, which waits for no held job.
+ * the first sibling is added, which waits for no held job. One scan finds all their records, which mostly share pages.
  */
 const NEXT_OF_KEY = `cross join lateral (
     with held as materialized (
-      select ctid as tid, job_id from millrace.ready
+      select job_id from millrace.ready
       where reason = 'rerun' and kind = k.kind and dedup_key = k.dedup_key
       limit ${RELEASE_BATCH_SIZE}
     )
-    select j.tid
+    select (select r.ctid from ${readyRow('j.id')}) as tid
     from (
-      select r.tid, j.*
-      from (
-        select tid, job_id from held
+      select *
+      from millrace.jobs j
+      where j.id = any (array(
+        select job_id from held
         union all (
-          select ctid, job_id from millrace.ready
+          select job_id from millrace.ready
           where (select count(*) from held) = ${RELEASE_BATCH_SIZE}
             and kind = k.kind and dedup_key = k.dedup_key and sibling > '' and (reason = 'rerun') is true
           order by sibling
           limit 1
         )
-      ) r
-      ${jobOf('r', 'j')}
+      ))
       order by ${inputOrder('j')}
       offset 0
     ) j

@@ -308,6 +308,7 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(releaseReruns, { hint_until: now, now }, [
     'journal_job',
     'ready_claim',
+    'ready_pkey',
     'ready_rerun',
     'leases_key',
     'jobs_pkey',
@@ -315,6 +316,7 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
     'journal_job',
     'ready_claim',
+    'ready_pkey',
     'ready_rerun',
     'leases_key',
     'jobs_pkey',
