@@ -1,4 +1,3 @@
-import { Cron } from 'croner'
 import { cronPattern } from './cron.ts'
 import { fieldsOf } from './cron-names.ts'
 
@@ -27,13 +26,12 @@ export function matchesTwiceWithin(text: string, spanMs: number): boolean {
 }
 
 function hasConsecutiveDays(fields: readonly string[]): boolean {
-  // With an offset instead of a zone, croner does not call `Intl`, which would take most of the time.
-  const days = new Cron(['0 0', ...fields.slice(-3)].join(' '), { utcOffset: 0, paused: true })
+  const days = cronPattern(['0 0', ...fields.slice(-3)].join(' '))
   return [...COMMON_YEARS, ...LEAP_YEARS].some((year) => {
-    let day = days.nextRun(new Date(Date.UTC(year, 0, 0)))
-    while (day?.getUTCFullYear() === year) {
-      const next = days.nextRun(day)
-      if (next?.getTime() === day.getTime() + DAY_MS) return true
+    let day = days.after(Date.UTC(year, 0, 0))
+    while (day !== null && day < Date.UTC(year + 1, 0, 1)) {
+      const next = days.after(day)
+      if (next === day + DAY_MS) return true
       day = next
     }
     return false

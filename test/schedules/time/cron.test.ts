@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { readTiming } from '../../../src/schedules/time/timing.ts'
 import { boundaryAfter, boundaryUntil } from '../../../src/schedules/time/timing.ts'
 import type { Timing } from '../../../src/schedules/time/timing.ts'
@@ -87,4 +87,14 @@ test.each([
   ['70 0 0 * * *', '"70" is not a valid second'],
 ])('the error about %s quotes what was typed', (cron, message) => {
   expect(() => readTiming({ cron })).toThrow(message)
+})
+
+test('the times of a pattern look up their zone only around its clock changes', () => {
+  const timing = readTiming({ cron: '30 9 * * *', timezone: 'Europe/Berlin' })
+  using formats = vi.spyOn(Intl.DateTimeFormat.prototype, 'formatToParts')
+  using lookups = vi.spyOn(Temporal.ZonedDateTime.prototype, 'getTimeZoneTransition')
+
+  expect(fires(timing, 365)).toHaveLength(365)
+  expect(formats.mock.calls.length).toBe(0)
+  expect(lookups.mock.calls.length).toBeLessThan(50)
 })
