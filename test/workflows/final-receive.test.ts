@@ -5,6 +5,7 @@ import { testMill } from 'millrace/testing'
 import { gate } from '../support/gate.ts'
 import { setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
+import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 import { endOf, fail, flow, outcomesOf, startFlow, stepsOf, workOn } from './flows.ts'
 import type { Flow } from './flows.ts'
@@ -33,6 +34,16 @@ test('a signal between the empty receive and the completion is read, and only th
   const { items } = await t.mill.jobs.list({ kind: report }).page()
   expect(items.map(({ input }) => input)).toEqual(['late'])
   expect(await outcomesOf(t.sql, id)).toEqual(['paused 0', 'completed 0'])
+})
+
+test('a completion after an empty receive uses the small statement for completions', async () => {
+  await using t = await setup()
+  using statements = watchStatements(t.schema)
+  const id = await startFlow(t.mill, lastData)
+
+  expect(await endOf(t, id)).toBe('none')
+  expect(statements.count('complete_runs')).toBeGreaterThan(0)
+  expect(statements.count('settle_run')).toBe(0)
 })
 
 const SENDERS = {

@@ -10,13 +10,16 @@ import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import { writeFollowUps } from '../follow-ups/write-follow-ups.ts'
 import { createLockWait, findSkipped } from '../lease/locked-leases.ts'
 import { createTransientCheck } from './batch-settler.ts'
+import { completeRuns } from './complete-statements.ts'
 import { assertNoSignal, reopenReceive, SignalConflict } from './final-receive.ts'
 import { restart } from './restart.ts'
 import { settledRuns, settleRun } from './settle-statements.ts'
 import type { SettledRow } from './settle-statements.ts'
+import { settledRows } from './settled-rows.ts'
 import { mayWriteJobs, updatesAt } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
 import { emitSettled } from './run-events.ts'
+import type { SettledEventRow } from './run-events.ts'
 import type { Shared } from '../worker-context.ts'
 import { reportOutage } from '../../database/connections/outage-log.ts'
 
@@ -67,16 +70,26 @@ export async function settleKeyed(
     return SKIPPED
   }
 
+  /** The server plans each statement of this transaction anew, so a completion uses the smaller one. */
+  async function moveJob(runner: Runner): Promise<SettledEventRow | undefined> {
+    const params = { ...updatesAt(executor.clock.now(), [settlement]), worker }
+    if (update.outcome === 'completed') {
+      const [result] = await runner.run(completeRuns, params)
+      return settledRows(result, [settlement])[0]
+    }
+    const [row] = await runner.run(settleRun, {
+      ...params,
+      follow_ups: '[]',
+      hint_until: hintUntil(),
+    })
+    return row && { ...row, update, ranMs: settlement.ranMs }
+  }
+
   async function settle(lane: Lane): Promise<boolean | typeof SKIPPED> {
     let children: readonly CancelledRow[] = []
     const settled = await inTransaction(lane, async (runner) => {
       if ((await options.precondition?.(runner)) === false) return undefined
-      const [row] = await runner.run(settleRun, {
-        ...updatesAt(executor.clock.now(), [settlement]),
-        follow_ups: '[]',
-        worker,
-        hint_until: hintUntil(),
-      })
+      const row = await moveJob(runner)
       if (row === undefined && (await findSkipped(runner, [settlement], worker)).length > 0)
         return SKIPPED
       // If the job was cancelled meanwhile, its pause does not apply, nor do the jobs
@@ -93,7 +106,7 @@ export async function settleKeyed(
     }).catch(skipIfSenderIsOpen)
     if (settled === undefined || settled === SKIPPED) return settled ?? false
     onSettled([settled])
-    emitSettled(executor.events, [{ ...settled, update, ranMs: settlement.ranMs }])
+    emitSettled(executor.events, [settled])
     emitCancelled(executor.events, children)
     return true
   }
