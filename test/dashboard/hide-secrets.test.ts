@@ -34,6 +34,11 @@ test.each<readonly [what: string, stored: string, shown: string]>([
     '[["X-Api-Key","hidden"],["Accept","a"]]',
   ],
   [
+    'a property after the name of a header',
+    '{"header":"Authorization","token":"t"}',
+    '{"header":"Authorization","token":"hidden"}',
+  ],
+  [
     'a name beside its value',
     '{"name":"DB_PASS", "value":"pw"}',
     '{"name":"DB_PASS", "value":"hidden"}',

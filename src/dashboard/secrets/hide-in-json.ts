@@ -78,6 +78,8 @@ function startOfPairedSecret(text: string, start: number, end: number): number |
   for (const pattern of next) {
     pattern.lastIndex = end
     if (!pattern.test(text) || !/^[\w.-]+$/.test(name)) continue
+    // In an object, the next string is the name of another property.
+    if (pattern === NEXT_ITEM && isPropertyName(text, pattern.lastIndex)) continue
     if (isSecretName(name, /\d/.test(text[pattern.lastIndex] ?? ''))) return pattern.lastIndex
   }
   return undefined
@@ -107,6 +109,10 @@ function endOfString(text: string, start: number): number {
 function startOfPropertyValue(text: string, end: number): number | undefined {
   const colon = skipSpace(text, end)
   return text[colon] === ':' ? skipSpace(text, colon + 1) : undefined
+}
+
+function isPropertyName(text: string, start: number): boolean {
+  return startOfPropertyValue(text, endOfString(text, start)) !== undefined
 }
 
 function skipSpace(text: string, from: number): number {
