@@ -35,8 +35,8 @@ test.each<readonly [what: string, stored: string, shown: string]>([
   ],
   [
     'a property after the name of a header',
-    '{"header":"Authorization","token":"t"}',
-    '{"header":"Authorization","token":"hidden"}',
+    '{"header":"Authorization","values":["t"],"a":1}',
+    '{"header":"Authorization","values":"hidden","a":1}',
   ],
   [
     'a name beside its value',

@@ -78,9 +78,11 @@ function startOfPairedSecret(text: string, start: number, end: number): number |
   for (const pattern of next) {
     pattern.lastIndex = end
     if (!pattern.test(text) || !/^[\w.-]+$/.test(name)) continue
-    // In an object, the next string is the name of another property.
-    if (pattern === NEXT_ITEM && isPropertyName(text, pattern.lastIndex)) continue
-    if (isSecretName(name, /\d/.test(text[pattern.lastIndex] ?? ''))) return pattern.lastIndex
+    const after = pattern.lastIndex
+    if (!isSecretName(name, /\d/.test(text[after] ?? ''))) continue
+    if (pattern === NEXT_VALUE) return after
+    // In an object, the next string is a property name, as in `{ "header": "Cookie", "content": "…" }`.
+    return startOfPropertyValue(text, endOfString(text, after)) ?? after
   }
   return undefined
 }
@@ -109,10 +111,6 @@ function endOfString(text: string, start: number): number {
 function startOfPropertyValue(text: string, end: number): number | undefined {
   const colon = skipSpace(text, end)
   return text[colon] === ':' ? skipSpace(text, colon + 1) : undefined
-}
-
-function isPropertyName(text: string, start: number): boolean {
-  return startOfPropertyValue(text, endOfString(text, start)) !== undefined
 }
 
 function skipSpace(text: string, from: number): number {
