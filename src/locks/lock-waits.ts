@@ -23,6 +23,8 @@ export interface LockWaits {
     holder: string,
     signals: readonly AbortSignal[],
   ): Promise<TakenRow>
+  /** This client has released the lock. Without notifications, its waiters would learn that only at their next poll. */
+  onReleased(name: string): void
   close(): Promise<void>
 }
 
@@ -116,6 +118,9 @@ export function createLockWaits(options: LockWaitsOptions): LockWaits {
         const unlisten = onAbort(signals, giveUp)
         waiters.join(waiter)
       })
+    },
+    onReleased(name) {
+      if (notifier?.isListening !== true) byName.get(name)?.retryNow()
     },
     async close() {
       unsubscribe?.()

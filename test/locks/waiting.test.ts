@@ -154,22 +154,11 @@ test('the lock passes down a line without writing the rows of its waiters, until
   await ended
 })
 
-test('without notifications, the next waiter is tried as soon as the one before it has the lock', async () => {
+test("without notifications, a client's own release passes the lock down its line at once", async () => {
   await using t = await manualSetup({ wake: 'poll' })
-  const held = await t.mill.tryLock('x', { ttl: '10m' })
-  using statements = watchStatements(t.schema)
-  const first = t.mill.lock('x', { ttl: '10m' })
-  await until(() => statements.count('take_lock') > 0)
-  await statements.quiet(20)
-  const before = statements.count('take_lock')
-  await held?.release()
-
-  // The clock stands still. A new waiter causes one attempt, which is for the first in line.
-  const second = t.mill.lock('x', { ttl: '10m' }).catch(() => undefined)
-  await first
-  await until(() => statements.count('take_lock') >= before + 2)
-  await t.mill.close()
-  await second
+  // The clock stands still, so no waiter polls.
+  const turns = [1, 2, 3, 4].map((turn) => t.mill.withLock('x', { ttl: '10m' }, () => turn))
+  expect(await Promise.all(turns)).toEqual([1, 2, 3, 4])
 })
 
 test('when the time of `wait` is up the call fails with the holder in the error, and leaves the queue', async () => {
