@@ -23,7 +23,9 @@ async function runTest(...statements: readonly string[]): Promise<readonly unkno
 const PREPARED = 'select name, prepare_time::text from pg_prepared_statements'
 const PUBLIC_ID = "select 'public'::regnamespace::oid"
 const STATE = `select nspname, nspowner, nspacl::text, obj_description(oid, 'pg_namespace'),
-  (select count(*) from pg_depend where refclassid = 'pg_namespace'::regclass and refobjid = n.oid)
+  (select count(*) from pg_depend where refclassid = 'pg_namespace'::regclass and refobjid = n.oid),
+  current_setting('timezone') as zone, nullif(current_setting('app.tenant', true), '') as tenant, to_regclass('mine')::text,
+  (select count(*) from pg_locks where locktype = 'advisory' and objid = 7) as locks
 from pg_namespace n where nspname !~ '^pg_' order by 1`
 let cleanState: readonly unknown[]
 
@@ -51,6 +53,10 @@ test.each([
   'drop schema public',
   'create table "My table" (id serial) partition by list (id)',
   'create type mood as enum ()',
+  "set timezone = 'Asia/Tokyo'",
+  "set app.tenant = 'a'",
+  'create temp table mine (id int)',
+  'select pg_advisory_lock(7)',
 ])('the next test does not notice %s', async (change) => {
   await runTest(change)
   expect(await runTest(STATE)).toEqual(cleanState)

@@ -28,8 +28,8 @@ where nspname !~ '^pg_' and nspname not in ('${SCHEMA}', 'information_schema')
     or obj_description(oid, 'pg_namespace') is not null
     or exists (select from ${IN_PUBLIC}))`
 
-// A test may have reset the settings with `discard all`, and a plan that is made without them would stay.
-const RESTORE = `create schema if not exists public; ${settingsSql(PLAN_SETTINGS)}`
+// All tests share one session. `discard all` would also discard the plans.
+const RESET_SESSION = `reset role; reset all; discard temp; select pg_advisory_unlock_all(); ${settingsSql(PLAN_SETTINGS)}`
 
 // An idle session reports its statistics after 10 s, and that timer would keep the process alive.
 // PostgreSQL has one timer, which it never clears, but moves for an earlier timeout. This timeout
@@ -56,10 +56,11 @@ async function startEmbedded(): Promise<TestNamespace> {
     empty: () => emptyTables(session, SCHEMA),
     async release() {
       try {
+        await session.execute(RESET_SESSION)
         // Handlers may have created tables with `run.transaction`.
         await dropAll(session, 'table', PUBLIC_TABLES)
         await dropAll(session, 'schema', OTHER_SCHEMAS)
-        await session.execute(RESTORE)
+        await session.execute('create schema if not exists public')
         await namespace.empty()
         await session.execute(END_TIMER)
         idle.push(namespace)
