@@ -77,3 +77,35 @@ test('doctor reports views that show rows which row-level security hides', async
   expect(await findings(database.url)).toEqual([])
   expect([await read(anon), await read(app)]).toEqual([[], [{ kind: 'secret' }]])
 })
+
+test("doctor reports an API's role that default privileges let read the tables, and no role of a login", async () => {
+  await using database = await freshDatabase()
+  const [anon, readers] = [`anon_${database.name}`, `readers_${database.name}`]
+  const api = await createRole(database.url, `api_${database.name}`)
+  const app = await createRole(database.url, `app_${database.name}`)
+  const analyst = await createRole(database.url, `analyst_${database.name}`)
+  await runSql(
+    database.url,
+    `create role ${anon}; create role ${readers};
+    alter role ${api.username} noinherit;
+    grant ${anon} to ${api.username}; grant ${readers} to ${analyst.username};
+    alter default privileges in schema public grant all on tables to ${anon}, ${readers}, ${app.username};
+    create table products (name text)`,
+  )
+  const options = { schema: 'public', prefix: 'mr_' }
+  await using tables = migrations(database.url, options)
+  await tables.up()
+  const exposed = async () =>
+    (await diagnose(database.url, options)).findings.filter(({ code }) => code === 'schema-differs')
+  const readAsAnon = (table: string) => runSql(api.href, `set role ${anon}; select from ${table}`)
+  await readAsAnon('mr_jobs')
+
+  const found = await exposed()
+  expect(found).toMatchObject([{ level: 'warning', subject: `role ${anon}` }])
+
+  await runSql(database.url, found[0]?.cure ?? '')
+  expect(await exposed()).toEqual([])
+  await expect(readAsAnon('mr_jobs')).rejects.toThrow('permission denied')
+  await expect(readAsAnon('mr_all_jobs')).rejects.toThrow('permission denied')
+  await readAsAnon('products')
+})

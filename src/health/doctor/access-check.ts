@@ -59,3 +59,50 @@ export async function checkViews({ runner, executor }: CheckContext): Promise<Ch
   }))
   return { findings }
 }
+
+// An HTTP API such as PostgREST switches to a role like `anon` for each request, so no login inherits its privileges.
+// The roles of the application and of its readers log in, or have members that inherit.
+export const exposedTables: Statement<
+  { schema: string; names: string },
+  { role: string; relations: string }
+> = statement(
+  'exposed_tables',
+  `
+select coalesce(quote_ident(r.rolname), 'public') as role,
+  string_agg(format('%I.%I', n.nspname, c.relname), ', ' order by c.relname) as relations
+from json_array_elements_text($names::text::json) name
+join pg_namespace n on n.nspname = $schema::text
+join pg_class c on c.relnamespace = n.oid and c.relname = name::name
+join aclexplode(c.relacl) a on a.privilege_type = 'SELECT' and a.grantee <> c.relowner
+left join pg_roles r on r.oid = a.grantee
+where exists (
+    select from pg_default_acl d, aclexplode(d.defaclacl) given
+    where d.defaclrole = c.relowner and d.defaclnamespace in (0, n.oid) and d.defaclobjtype = 'r' and given.grantee = a.grantee
+  )
+  and has_schema_privilege(coalesce(r.rolname, 'public'), n.oid, 'usage')
+  and (r.oid is null or not r.rolbypassrls and r.rolname <> current_user and not exists (
+    select from pg_roles login
+    where login.rolcanlogin and pg_has_role(login.oid, r.oid, 'usage') and not pg_has_role(login.oid, c.relowner, 'usage')
+  ))
+group by 1
+having bool_or(c.relkind = 'r' and not c.relrowsecurity)
+order by 1`,
+)
+
+export async function checkDefaultPrivileges({
+  runner,
+  executor,
+}: CheckContext): Promise<CheckResult> {
+  const { schema, prefix } = executor.namespace
+  const relations = expectedCatalogue().filter(({ what }) => what === 'table' || what === 'view')
+  const names = JSON.stringify(relations.map(({ name }) => prefix + name))
+  const rows = await runner.run(exposedTables, { schema, names })
+  const findings = rows.map(({ role, relations: list }) => ({
+    ...WARNING,
+    subject: `role ${role}`,
+    message:
+      "default privileges let it read Millrace's tables, with the inputs of jobs. An API that uses this role exposes them.",
+    cure: `revoke all on ${list} from ${role}`,
+  }))
+  return { findings }
+}

@@ -7,7 +7,7 @@ import { attention, markEffects } from '../attention/attention.ts'
 import { readFacts } from '../attention/facts.ts'
 import type { Facts } from '../attention/facts.ts'
 import type { Diagnosis, Finding } from '../finding.ts'
-import { checkOwners, checkViews } from './access-check.ts'
+import { checkDefaultPrivileges, checkOwners, checkViews } from './access-check.ts'
 import { checkBlockers, withBlockerCure } from './blocker-check.ts'
 import { clusterResult, clusterSession, DOCTOR_SESSION, createFinding } from './check.ts'
 import type { Limits, CheckResult, CheckContext, CheckTarget } from './check.ts'
@@ -182,6 +182,7 @@ async function runChecks(
   await check('the owners', checkOwners)
   if (areReadable) {
     await check('the views', checkViews)
+    await check('the default privileges', checkDefaultPrivileges)
     await check('the triggers', checkTriggers)
     await check('the functions', checkCopy)
     await checkRows(onRows, options)
