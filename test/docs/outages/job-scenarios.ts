@@ -137,7 +137,10 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
     async run({ mill, provider, play }, load) {
       const copyRow = provider.service()
       const rows = [{ id: 1 }, { id: 2 }]
-      const code = load({ copyRow, rowsAfter: (last: number) => rows.slice(last) })
+      const code = load({
+        copyRow: withOptions(copyRow),
+        rowsAfter: (last: number) => rows.slice(last),
+      })
       await play({
         handlers: code.handlers(),
         start: () => mill.enqueue(code.get('copyRows'), { total: rows.length }),
