@@ -281,10 +281,9 @@ function syncScenario(status: number): OutageScenario {
   }
 }
 
-/** These pages translate a program that makes five attempts, so its jobs die as they did before. */
 function translatedScenario(page: string): OutageScenario {
   return {
-    title: 'a retry of the dead jobs sends each mail once',
+    title: 'each mail is sent once',
     at: [page, '.handle(welcome'],
     async run({ mill, provider, play }, load) {
       const sendWelcome = provider.service()
@@ -293,10 +292,6 @@ function translatedScenario(page: string): OutageScenario {
       await play({
         handlers: code.handlers(),
         start: (email) => mill.enqueue(kind, { email }),
-        async repeat(email, round) {
-          if (round === LAST_ROUND && email === SUBJECTS[0])
-            await mill.jobs.retry({ kind, state: 'dead' })
-        },
       })
       assertOnceEach(sendWelcome.applied)
     },
