@@ -73,6 +73,21 @@ test.each([
   expect([alone, inTransaction].map(isRetryableWhileLeased)).toEqual([true, true])
 })
 
+test.each([
+  // code, routine, statement, whether a node was lost
+  ['XX000', 'ReportResultError', 'commit', true],
+  ['XX000', 'FinishRemoteTransactionPrepare', 'commit', true],
+  ['XX000', 'CheckRemoteTransactionsHealth', 'commit', true],
+  ['XX000', 'MarkRemoteTransactionFailed', 'commit', true],
+  ['XX000', 'ReportResultError', 'run.transaction', false],
+  ['XX000', 'exec_stmt_raise', 'commit', false],
+  ['23505', 'ReportResultError', 'commit', false],
+])('%s from %s in %s is a lost Citus node: %s', (code, routine, statement, isLost) => {
+  const cause = Object.assign(coded(code), { routine })
+  const error = translateError(cause, { statement, mayHaveApplied: true })
+  expect(error).toMatchObject({ sqlstate: code, retryable: isLost, outcomeUnknown: isLost })
+})
+
 test('if a pooler ends the session without a response, the outcome of the statement is unknown', () => {
   const full = Object.assign(coded('XX000', 'unable to check out connection'), {
     severity: 'FATAL',

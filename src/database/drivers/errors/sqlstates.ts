@@ -37,6 +37,21 @@ export function isWriteStop(error: object): boolean {
   return String(Reflect.get(error, 'message')).endsWith('because cluster is read-only')
 }
 
+/**
+ * For an internal error (XX000) of a commit: true if Citus has lost a node of the transaction, as in a
+ * crash. Only the routine shows that. In other statements, these routines also report permanent errors.
+ */
+export function isNodeFailure(error: object): boolean {
+  return NODE_FAILURE_ROUTINES.has(Reflect.get(error, 'routine'))
+}
+
+const NODE_FAILURE_ROUTINES: ReadonlySet<unknown> = new Set([
+  'CheckRemoteTransactionsHealth',
+  'FinishRemoteTransactionPrepare',
+  'MarkRemoteTransactionFailed',
+  'ReportResultError',
+])
+
 /** True if the server closes the connection after this error. */
 export function endsSession(sqlstate: string): boolean {
   return SESSION_ENDING.some((prefix) => sqlstate.startsWith(prefix))
