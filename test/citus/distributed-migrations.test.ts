@@ -12,7 +12,7 @@ import { migrations, open, verify } from '../../src/index.ts'
 import { sessionOn } from '../support/migrated.ts'
 import { runSql } from '../support/sql.ts'
 import { type Cluster, startCluster } from './cluster.ts'
-import { connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
+import { asOnEarlierCitus, connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
 
 const released = await releasedMigrations()
 const namespace = createNamespace()
@@ -59,7 +59,7 @@ afterAll(() => cluster.close())
 
 test('two processes distribute at once, and every later migration of this release applies', async () => {
   const options = { distribute: {}, migrations: released.slice(0, DISTRIBUTION_MIGRATION) }
-  await Promise.all([up(options), up(options)])
+  await asOnEarlierCitus(cluster, 'keeper', () => Promise.all([up(options), up(options)]))
   await sql(`select millrace.enqueue('before')`)
   expect((await up()).applied).toEqual(
     released.slice(DISTRIBUTION_MIGRATION).map(({ name }) => name),

@@ -16,7 +16,7 @@ import type { HookInput, Mill, UpOptions } from '../../src/index.ts'
 import { sessionOn } from '../support/migrated.ts'
 import { runSql } from '../support/sql.ts'
 import { type Cluster, startCluster } from './cluster.ts'
-import { connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
+import { asOnEarlierCitus, connectTo, distributedNamespace, holderOf, move } from './distributed.ts'
 
 // Both have the max length.
 const names = { schema: 'jobs_1'.padEnd(63, 'x'), prefix: 'a1'.padEnd(24, '_') }
@@ -42,6 +42,8 @@ async function up(options: UpOptions, target: object = names, url = urlOf('keepe
   await using tables = migrations(url, target)
   return await tables.up(options)
 }
+
+const distribute = () => asOnEarlierCitus(cluster, 'keeper', () => up({ distribute: true }))
 
 /** Runs the statements in one transaction, and returns the values of the last one. */
 async function onHolder(text: string, role = 'app'): Promise<unknown[]> {
@@ -135,7 +137,7 @@ test('tables of the application are refused, even one named anchor', async () =>
 test('a namespace is refused for another role than its owner, and while it is in use', async () => {
   await expect(up({ distribute: true }, names, urlOf('app'))).rejects.toThrow('does not own')
   await stale.withLock('report', { ttl: '1m' }, () =>
-    expect(up({ distribute: true })).rejects.toThrow('lock report'),
+    expect(distribute()).rejects.toThrow('lock report'),
   )
   await using mill = await open(urlOf('app'), { ...names, logger: false })
   await mill
@@ -143,7 +145,7 @@ test('a namespace is refused for another role than its owner, and while it is in
     .handle(hook, () => {})
     .start()
   await expect.poll(() => sql('select from millrace.workers')).toHaveLength(1)
-  await expect(up({ distribute: true })).rejects.toThrow('Stop all clients')
+  await expect(distribute()).rejects.toThrow('Stop all clients')
   expect(await problemsAt(LAST_RELEASE.newestMigration)).toEqual([])
 })
 
@@ -158,8 +160,10 @@ test('after an interruption between the transactions, nothing can use the namesp
   await sql(`begin; select millrace.enqueue('old') from generate_series(1, 100); commit`, 'app')
   expect(await sql('select from millrace.pending_commits')).not.toEqual([])
   const before = await readAllRows()
-  await expect(migrateUp(session, namespace, { distribute: { partitions: 4 } })).rejects.toThrow(
-    'killed',
+  await asOnEarlierCitus(cluster, 'keeper', () =>
+    expect(migrateUp(session, namespace, { distribute: { partitions: 4 } })).rejects.toThrow(
+      'killed',
+    ),
   )
   expect(await readAllRows()).toEqual(before)
   expect(await sql(`select pg_relation_size('millrace.jobs') as bytes`)).toEqual([{ bytes: '0' }])

@@ -28,6 +28,27 @@ export async function distributedNamespace(
   return { schema, namespace, layout }
 }
 
+/** Whether this Citus distributes only the namespaces of a superuser. */
+export async function needsSuperuser({ coordinator }: Cluster): Promise<boolean> {
+  const sql = `select from pg_settings where name = 'citus.metadata_replay_protection'`
+  return (await coordinator.sql(sql)).length > 0
+}
+
+/** Lets an ordinary role distribute in `work`. That leaves what an upgrade from an earlier Citus would. */
+export async function asOnEarlierCitus<T>(
+  cluster: Cluster,
+  role: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  if (!(await needsSuperuser(cluster))) return work()
+  await cluster.coordinator.sql(`alter role ${role} superuser`)
+  try {
+    return await work()
+  } finally {
+    await cluster.coordinator.sql(`alter role ${role} nosuperuser`)
+  }
+}
+
 export async function holderOf(
   { coordinator, nodes }: Cluster,
   schema: string,

@@ -25,6 +25,7 @@ export async function locateHolder({
   if (layout === undefined) return {}
   const citus = await import('../../database/citus/distributed/inspect-nodes.ts')
   const node = await citus.readHolder(session, namespace, layout)
+  const warnings = await citus.checkOwner(session, namespace, layout)
   const scope = { ...executor, namespace: citus.onShards(namespace, layout) }
   const holder: HolderTarget = {
     layout,
@@ -56,5 +57,6 @@ export async function locateHolder({
         }),
       ),
   }
-  return { holder, passed: [`the namespace is distributed, and ${node.name} holds it`] }
+  const passed = [`the namespace is distributed, and ${node.name} holds it`]
+  return { holder, ...clusterResult({ warnings, passed }) }
 }

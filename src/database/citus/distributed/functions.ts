@@ -26,6 +26,11 @@ export function addedFunctions(layout: Layout): string {
   return toShards(fenceFunctions(layout.anchorId) + HOLDER_FUNCTIONS, layout) + ORIGIN_FUNCTIONS
 }
 
+export function addedFunctionNames(layout: Layout): readonly string[] {
+  const names = definitionsOf('function', [{ sql: addedFunctions(layout) }]).keys()
+  return [...names, ...PUBLIC_FUNCTIONS.map((name) => `${name}_local`)]
+}
+
 /** The functions that the migrations define, for the shards. */
 export function shardFunctions(migrations: Scripts, layout: Layout): string {
   return Array.from(definitionsOf('function', migrations), ([name, text]) => {
@@ -93,8 +98,7 @@ export async function updatePrivileges(
   { layout, revokes = false }: { readonly layout: Layout; readonly revokes?: boolean },
 ): Promise<readonly string[]> {
   const { schema, prefix } = namespace
-  const names = definitionsOf('function', [{ sql: addedFunctions(layout) }]).keys()
-  const added = JSON.stringify([...names, ...PUBLIC_FUNCTIONS.map((name) => `${name}_local`)])
+  const added = JSON.stringify(addedFunctionNames(layout))
   const ordinary = JSON.stringify(
     expectedCatalogue().flatMap(({ what, name }) => (what === 'function' ? name : [])),
   )

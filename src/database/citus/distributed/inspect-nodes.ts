@@ -15,6 +15,7 @@ import { preparationSql } from './storage-sql.ts'
 
 export { preparationSql }
 export { onShards } from './layout.ts'
+export { checkOwner } from './ownership.ts'
 
 export interface NodeAddress extends ServerAddress {
   readonly group: number

@@ -8,6 +8,7 @@ import { createdTables } from '../../migrate/migration-plan.ts'
 import { releasedMigrations } from '../../migration-files.ts'
 import { HISTORY } from '../../verify/catalogue.ts'
 import { findNodeInstallations } from '../node-installations.ts'
+import { findOwnerProblem } from './ownership.ts'
 import { versionProblem } from './start-check.ts'
 
 // Citus appends the shard's number to each name, and hashes a name that does not fit.
@@ -134,6 +135,8 @@ async function findSchemaProblem(
   const views = await queryable.query(bind(foreignViews, {}, namespace))
   if (views.length > 0)
     return `Citus recreates dependent views, and this role may not recreate ${list(views)}. Drop them, and create them afterwards.`
+  const ownerProblem = await findOwnerProblem(queryable, namespace)
+  if (ownerProblem !== undefined) return ownerProblem
   if (!tables.some(({ name }) => name === `${prefix}consumers`)) return undefined
   const clients = await queryable.query(bind(liveClients, {}, namespace))
   if (clients.length === 0) return undefined
