@@ -13,14 +13,15 @@ test(
     await using t = await manualSetup()
     await using other = await manualSetup({ schema: t.schema })
     const held = await t.mill.tryLock('x', { ttl: '10m' })
+    using statements = watchStatements(t.schema)
     const waited = other.mill.lock('x', { ttl: '10m' })
     await until(async () => (await waitersOf(t)) === 1)
-    using statements = watchStatements(t.schema)
     // From here on the clocks stand still.
     await until(() => other.clock.timers > 0)
     await statements.quiet(500)
     const before = statements.count('take_lock')
-    expect(before).toBeLessThanOrEqual(1)
+    // The first attempt, one when the client subscribes, and one when it has begun to listen.
+    expect(before).toBeLessThanOrEqual(3)
     await held?.release()
     const got = await waited
     expect(got.token).toBeGreaterThan(held?.token ?? Infinity)
