@@ -1,7 +1,7 @@
 // A Citus with `citus.metadata_replay_protection` copies a function to a node as its owner, unless that is a superuser. It
 // then cannot copy the function's grants, which need `set role`. So no node can be added to the database.
 import { formatNames } from '../../../core/format/quantities.ts'
-import type { Queryable } from '../../database.ts'
+import type { Queryable, Row } from '../../database.ts'
 import { millraceCommand } from '../../migrate/migration-command.ts'
 import { createdTables } from '../../migrate/migration-plan.ts'
 import { releasedMigrations } from '../../migration-files.ts'
@@ -60,27 +60,31 @@ async function findTransfer(
   namespace: Namespace,
   added: readonly string[],
 ): Promise<Transfer | undefined> {
-  const { schema, prefix } = namespace
-  const rows = await queryable.query(bind(objectsToTransfer, {}, namespace))
+  const objects = await queryable.query(bind(objectsToTransfer, {}, namespace))
   const names = [HISTORY, 'anchor', 'pending_commits', ...(await migratedNames()), ...added]
-  const own = new Set<unknown>(names.map((name) => prefix + name))
-  const owner = rows.find((row) => row['what'] === 'routine' && own.has(row['bare_name']))?.[
-    'owner'
-  ]
-  if (typeof owner !== 'string') return undefined
-  // They must not gain a superuser's privileges. If they kept their owner, Citus could not create them in this schema.
-  const foreign = rows.filter((row) => row['what'] !== 'schema' && !own.has(row['bare_name']))
-  if (foreign.length > 0) {
-    const list = formatNames(foreign.map(({ name }) => String(name)))
-    const cure = `A superuser must take over the schema. First move your own objects out of it: ${list}. Then repeat this command for the next step.`
-    return { owner, cure }
-  }
+  const ownNames = new Set<unknown>(names.map((name) => namespace.prefix + name))
+  const isOwn = (object: Row): boolean => ownNames.has(object['bare_name'])
+
+  const routine = objects.find((object) => object['what'] === 'routine' && isOwn(object))
+  if (routine === undefined) return undefined
+  const owner = String(routine['owner'])
+
+  const foreign = objects.filter((object) => object['what'] !== 'schema' && !isOwn(object))
+  const cure = foreign.length > 0 ? moveOutCure(foreign) : transferCure(namespace, owner)
+  return { owner, cure }
+}
+
+// The user's objects must not gain a superuser's privileges. If they kept their owner, Citus could not create them in this schema.
+function moveOutCure(foreign: readonly Row[]): string {
+  const list = formatNames(foreign.map(({ name }) => String(name)))
+  return `A superuser must take over the schema. First move your own objects out of it: ${list}. Then repeat this command for the next step.`
+}
+
+function transferCure(namespace: Namespace, owner: string): string {
+  const { schema, prefix } = namespace
   const grants = millraceCommand({ schema, prefix }, 'migrate grants --role <role>')
   const sql = namespace.apply(TRANSFER).replaceAll(/\s+/g, ' ')
-  return {
-    owner,
-    cure: `Stop the clients, and transfer the schema to a superuser, who runs all later migrations. If clients connect as "${owner}", that role then needs ${grants}. Run this on the coordinator, as the superuser: ${sql}`,
-  }
+  return `Stop the clients, and transfer the schema to a superuser, who runs all later migrations. If clients connect as "${owner}", that role then needs ${grants}. Run this on the coordinator, as the superuser: ${sql}`
 }
 
 /** Why distributing an ordinary or missing namespace as this role would keep the cluster from growing. */
