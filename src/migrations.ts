@@ -40,7 +40,7 @@ export interface UpOptions {
    */
   onWait?: ((wait: MigrationWait) => void) | undefined
   /**
-   * Experimental. Also makes the schema a distributed schema of Citus 13 or 14, which Citus places and moves. This cannot be
+   * Experimental. Also makes the schema a distributed schema of Citus 13 to 15, which Citus places and moves. This cannot be
    * undone, and the clients of an existing namespace must be stopped. Default: `false`.
    */
   distribute?: boolean | undefined

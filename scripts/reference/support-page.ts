@@ -150,8 +150,8 @@ long-running reads fail.
 - **Encoding** must be UTF-8, or another encoding that can represent all characters. In a LATIN1 or EUC_JP database,
   \`migrate up\` creates no tables and explains how to create a suitable database. If the tables already exist, \`open()\` warns.
 - **\`REINDEX CONCURRENTLY\`** can run at the same time as \`open()\` and \`migrate up\`.
-- **Citus** 13.2 is tested with PostgreSQL 15, and 14.0 with 18. Millrace uses [ordinary tables on one node](citus.md), preferably the coordinator,
-  or experimental [distributed namespaces](citus.md#distributed-namespaces).
+- **Citus** 14.4.1 and 15.0.0 are tested with PostgreSQL 18. Citus 13 is accepted, but only earlier releases of Millrace were tested on it (13.2).
+  Millrace uses [ordinary tables on one node](citus.md), preferably the coordinator, or experimental [distributed namespaces](citus.md#distributed-namespaces).
 - **Migrations** can run while workers are running. A migration that has to wait for a table lets others work between its
   attempts, so \`migrate up\` may take more than 30 seconds. Indexes on large tables are built without blocking writes.
 - **A listening session that stays in a transaction** fills the server's notification queue. When the queue is a quarter full,

@@ -92,7 +92,7 @@ test('other nodes, other major versions and imports are refused', async () => {
   await expect(open(cluster.nodes[0].url(), { schema })).rejects.toThrow(
     'Connect to the coordinator',
   )
-  for (const version of ['12.1.6', '15.0devel'])
+  for (const version of ['12.1.6', '16.0devel'])
     expect(versionProblem(version)?.what).toContain(version)
   expect((await run('import pg-boss')).err).toContain('cannot be imported into a distributed')
 })

@@ -8,7 +8,7 @@ import { findDrift } from '../../verify/drift.ts'
 import type { Placement } from '../placement.ts'
 import { readLayout } from './layout.ts'
 
-const TESTED_MAJORS = [13, 14]
+const TESTED_MAJORS = [13, 14, 15]
 
 const citusServer = unlistedStatement(
   'citus_server',
@@ -20,7 +20,7 @@ export function versionProblem(version: string): DatabaseProblem | undefined {
   if (TESTED_MAJORS.includes(Number.parseInt(version, 10))) return undefined
   return {
     code: 'drifted',
-    what: `distributed namespaces need Citus ${TESTED_MAJORS.join(' or ')}, and this server has ${version}. Use one of those, or a release of Millrace that supports this version`,
+    what: `distributed namespaces need Citus ${TESTED_MAJORS[0]} to ${TESTED_MAJORS.at(-1)}, and this server has ${version}. Use one of those, or a release of Millrace that supports this version`,
     command: 'select citus_version()',
   }
 }
