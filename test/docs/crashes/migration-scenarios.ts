@@ -6,6 +6,7 @@ import type { Scenario } from './scenario.ts'
 export const MIGRATION_SCENARIOS: readonly Scenario[] = [
   welcomeScenario('docs/guide/from-bullmq.md'),
   welcomeScenario('docs/guide/from-pg-boss.md'),
+  welcomeScenario('docs/guide/from-dbos-and-inngest.md'),
   {
     title: 'the amount is booked once',
     at: ['docs/guide/from-graphile-worker.md', '.handle(book'],

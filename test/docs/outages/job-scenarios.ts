@@ -249,6 +249,7 @@ export const JOB_SCENARIOS: readonly OutageScenario[] = [
   syncScenario(503),
   translatedScenario('docs/guide/from-bullmq.md'),
   translatedScenario('docs/guide/from-pg-boss.md'),
+  translatedScenario('docs/guide/from-dbos-and-inngest.md'),
   {
     title: 'each amount is booked once',
     at: ['docs/guide/from-graphile-worker.md', '.handle(book'],
