@@ -88,7 +88,7 @@ async function openDeadJob(page, url) {
 async function openWorkflow(page, url) {
   await page.goto(`${url}?page=jobs&kind=fulfil-order`)
   await page.getByRole('link', { name: 'fulfil-order' }).first().click()
-  await page.getByText(/^It is waiting for the signal/).waitFor()
+  await page.getByText(/^It waits for the signal/).waitFor()
   await page.getByRole('button', { name: 'Child jobs of prepare-parcel' }).click()
   await page.locator('.tree .state.completed').nth(4).waitFor()
 }
