@@ -55,3 +55,26 @@ test('run.transaction reports such a crash as a lost connection, and the next ru
   expect(errors[0]).toMatchObject({ statement: 'commit', retryable: true, outcomeUnknown: true })
   expect(await shop.count('job')).toBe(1)
 })
+
+test("an internal error of a node's deferred trigger ends the consumer", async () => {
+  await cluster.coordinator.sql(`create table audited (id int)`)
+  await cluster.coordinator.sql(`select create_distributed_table('audited', 'id')`)
+  await cluster.coordinator.sql(
+    `create function refuse() returns trigger language plpgsql as $$ begin raise 'bad row' using errcode = 'XX000'; end $$`,
+  )
+  await cluster.coordinator.sql(
+    `do $$ begin
+      set local citus.enable_unsafe_triggers = on;
+      create constraint trigger refuse after insert on audited initially deferred for each row execute function refuse();
+    end $$`,
+  )
+  const { mill } = await shop.open()
+  const audits = defineStream('audits', { data: typed<number>() })
+  await mill.publish(audits, 1)
+
+  const consuming = mill.consume(audits, { as: 'audit' }, async (_, tx) => {
+    await tx.query('insert into audited values (1)')
+  })
+
+  await expect(consuming).rejects.toThrow('bad row')
+})

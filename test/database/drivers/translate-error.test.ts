@@ -73,6 +73,8 @@ test.each([
   expect([alone, inTransaction].map(isRetryableWhileLeased)).toEqual([true, true])
 })
 
+const ON_NODE = 'while executing command on node-1:5432'
+
 test.each([
   // code, routine, statement, whether a node was lost
   ['XX000', 'ReportResultError', 'commit', true],
@@ -83,9 +85,16 @@ test.each([
   ['XX000', 'exec_stmt_raise', 'commit', false],
   ['23505', 'ReportResultError', 'commit', false],
 ])('%s from %s in %s is a lost Citus node: %s', (code, routine, statement, isLost) => {
-  const cause = Object.assign(coded(code), { routine })
+  const cause = Object.assign(coded(code), { routine, where: ON_NODE })
   const error = translateError(cause, { statement, mayHaveApplied: true })
   expect(error).toMatchObject({ sqlstate: code, retryable: isLost, outcomeUnknown: isLost })
+})
+
+test('an internal error that a function raises on a Citus node is not retried', () => {
+  const where = `PL/pgSQL function check_order() line 1 at RAISE\n${ON_NODE}`
+  const cause = Object.assign(coded('XX000'), { routine: 'ReportResultError', where })
+  const error = translateError(cause, { statement: 'commit', mayHaveApplied: true })
+  expect(error).toMatchObject({ retryable: false, outcomeUnknown: false })
 })
 
 test('if a pooler ends the session without a response, the outcome of the statement is unknown', () => {

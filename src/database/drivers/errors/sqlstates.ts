@@ -39,17 +39,20 @@ export function isWriteStop(error: object): boolean {
 
 /**
  * For an internal error (XX000) of a commit: true if Citus has lost a node of the transaction, as in a
- * crash. Only the routine shows that. In other statements, these routines also report permanent errors.
+ * crash. The code does not show that. In other statements, these routines also report permanent errors.
  */
 export function isNodeFailure(error: object): boolean {
-  return NODE_FAILURE_ROUTINES.has(Reflect.get(error, 'routine'))
+  const routine: unknown = Reflect.get(error, 'routine')
+  // This one also passes on what a node has raised, as in a deferred trigger. The node's own context then comes first.
+  if (routine === 'ReportResultError')
+    return String(Reflect.get(error, 'where')).startsWith('while executing command on ')
+  return NODE_FAILURE_ROUTINES.has(routine)
 }
 
 const NODE_FAILURE_ROUTINES: ReadonlySet<unknown> = new Set([
   'CheckRemoteTransactionsHealth',
   'FinishRemoteTransactionPrepare',
   'MarkRemoteTransactionFailed',
-  'ReportResultError',
 ])
 
 /** True if the server closes the connection after this error. */
