@@ -101,7 +101,7 @@ export async function checkDefaultPrivileges({
     ...WARNING,
     subject: `role ${role}`,
     message:
-      "default privileges let it read Millrace's tables, with the inputs of jobs. An API that uses this role exposes them.",
+      "default privileges let it read Millrace's tables, with the inputs of jobs. An API that uses this role exposes them. Do not revoke them if your application uses Millrace as this role.",
     cure: `revoke all on ${list} from ${role}`,
   }))
   return { findings }
