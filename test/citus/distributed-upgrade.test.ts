@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import * as current from '../../src/index.ts'
 import {
   builtVersion,
@@ -22,6 +22,11 @@ const cluster = await startCluster()
 afterAll(() => cluster.close())
 const { coordinator, nodes } = cluster
 const shop = await createShop(cluster)
+
+// Release 0.8.0 refuses to distribute on Citus 15, so there is nothing to upgrade. Delete this with the next release.
+const isCitus15 =
+  (await coordinator.sql(`select where citus_version() like 'Citus 15.%'`)).length > 0
+beforeEach(({ skip }) => skip(isCitus15))
 
 const asApp = (url: string) => Object.assign(new URL(url), { username: 'app' }).href
 const key = (input: string) => input.split(':')[0]
@@ -100,6 +105,7 @@ let applied: readonly string[]
 
 // The old client and its worker stay open, and the role keeps the grants of the old version.
 beforeAll(async () => {
+  if (isCitus15) return
   await coordinator.sql('create role app login')
   const command = [join(folder, 'dist/cli/main.js'), '--database', coordinator.url(), 'migrate']
   execFileSync(process.execPath, [...command, 'up', '--distribute'])
