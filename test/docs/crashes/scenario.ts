@@ -79,6 +79,17 @@ export async function abortable<Result>(
   return result
 }
 
+/** The services as functions whose third argument is a signal, as in `abortable`. */
+export function withSignals(services: Record<string, FakeService>): Fakes {
+  return Object.fromEntries(
+    Object.entries(services).map(([name, service]) => [
+      name,
+      (value: unknown, key: string, signal: AbortSignal) =>
+        abortable(signal, () => service(value, key)),
+    ]),
+  )
+}
+
 export function fakeConsole(): { readonly lines: readonly string[]; log(line: string): void } {
   const lines: string[] = []
   return { lines, log: (line) => void lines.push(line) }

@@ -6,7 +6,7 @@ import { fakeService } from '../../support/fake-service.ts'
 import { mailerOf } from '../mailer.ts'
 import { APPROVE, CREATE_REVIEWS } from '../reviews.ts'
 import type { LoadedCode } from './load.ts'
-import { abortable, assertAtLeastOnce, fakeConsole, finish } from './scenario.ts'
+import { abortable, assertAtLeastOnce, fakeConsole, finish, withSignals } from './scenario.ts'
 import type { Scenario, Workflow } from './scenario.ts'
 
 interface CallOptions {
@@ -44,7 +44,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
       const charge = fakeService('charge')
       const ship = fakeService('ship')
       const sendSurvey = fakeService('sendSurvey')
-      const code = load({ charge, ship, sendSurvey })
+      const code = load(withSignals({ charge, ship, sendSurvey }))
       await mill.enqueue(code.get('order'), { orderId: 'A' })
       await finish(mill, code.handlers())
       expect(charge.applied).toEqual(['A'])
@@ -110,7 +110,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     async run(mill, load) {
       const sendReceipt = fakeService('sendReceipt')
       const announce = fakeService('announce')
-      const code = load({ announce, sendReceipt })
+      const code = load(withSignals({ announce, sendReceipt }))
       const { id } = await mill.enqueue(code.get('pickup'), { parcel: 'P-7' })
       await mill.drain(code.handlers(), { for: '1d' })
       expect(announce.applied).toEqual(['P-7'])
@@ -124,7 +124,7 @@ export const WORKFLOW_SCENARIOS: readonly Scenario[] = [
     at: ['docs/guide/signals-and-children.md', 'alertSupport(parcel'],
     async run(mill, load) {
       const alertSupport = fakeService('alertSupport')
-      const code = load({ announce: () => undefined, alertSupport })
+      const code = load(withSignals({ announce: fakeService('announce'), alertSupport }))
       await mill.enqueue(code.get('pickup'), { parcel: 'P-7' })
       await finish(mill, code.handlers())
       expect(alertSupport.applied).toEqual(['P-7'])
