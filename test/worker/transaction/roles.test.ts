@@ -141,6 +141,8 @@ test("a privilege that the pool's own role lacks is not a failure", slow, async 
   await grantRole(owner, createNamespace(), app.name)
   await owner.execute(`revoke insert on millrace.finished from ${app.name}`)
   const pool = new Pool({ connectionString: app.url })
+  // `end` does not wait for the server, so dropping the database may still end a connection.
+  pool.on('error', () => undefined)
   onTestFinished(() => pool.end())
   await mill
     .worker()
