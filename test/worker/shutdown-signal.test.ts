@@ -222,12 +222,15 @@ test('leases are renewed until the grace is over', async () => {
   await worker.start()
   await until(() => runs.now === 1)
   const stopped = worker.stop()
+  using renewals = watchStatements(bench.schema, 'renew')
   for (let passed = 0; passed < 100_000; passed += 8_000) {
     clock.advance(8_000)
     await until(async () => {
       const job = await mill.jobs.get(id)
       return job?.state === 'running' && job.leaseEndsAt.getTime() >= clock.now() + 20_000
     })
+    // The worker knows the new end only once it has the response.
+    await renewals.quiet(0)
   }
   runs.open()
   await stopped

@@ -81,6 +81,7 @@ test('a shutdown between the mark and the call leaves the call to the next worke
     .handle(flow, (_input, run) => ((signal = run.signal), handler(run)))
   await worker.start()
   const { id } = await t.mill.enqueue(flow)
+  await until(() => signal)
   await untilBlocked(t.sql)
   const stopped = worker.stop()
   await until(() => signal?.aborted)
@@ -100,6 +101,7 @@ test.each([ONCE, { retry: { failures: 1 } }])(
     await other.query('begin; lock table steps in exclusive mode')
     let signal: AbortSignal | undefined
     const id = await startFlow(t.mill, (run) => ((signal = run.signal), handlerWith(options)(run)))
+    await until(() => signal)
     await untilBlocked(t.sql)
     await other.query('lock table leases in share mode')
     t.clock.advance(61_000)

@@ -121,16 +121,17 @@ test.each([
   const work = (n: number): void => {
     if (inputs.push(n) === 1) throw new Error('not yet')
   }
-  await t.mill
-    .worker()
-    .handle(flaky, (n, run) => (where === 'step' ? run.step('work', () => work(n)) : work(n)))
-    .start()
+  const runDueJobs = (): Promise<unknown> =>
+    t.mill
+      .worker()
+      .handle(flaky, (n, run) => (where === 'step' ? run.step('work', () => work(n)) : work(n)))
+      .run({ until: 'idle' })
   const { id } = await t.mill.enqueue(flaky, 1, PENDING)
-  await until(async () => inputs.length === 1 && (await t.mill.jobs.get(id))?.state === 'pending')
+  await runDueJobs()
   expect(await t.mill.enqueue(flaky, 2, { dedup: MOVE, delay })).toMatchObject({ id })
   expect(await dueOf(t, id)).toBe(due)
   t.clock.advance(due * 1_000)
-  await until(() => inputs.length === 2)
+  await runDueJobs()
   expect(inputs).toEqual([1, 2])
 })
 

@@ -43,9 +43,12 @@ test(
     const { id } = await mill.enqueue(visit, 'long')
     await Promise.all([here.start(), other.start()])
     await until(() => runs.now === 1)
+    using renewals = watchStatements(schema, 'renew')
     for (let passed = 0; passed < 300_000; passed += 8_000) {
       clock.advance(8_000)
       await until(async () => (await leaseEnd(sql)) >= clock.now() + 20_000)
+      // The worker knows the new end only once it has the response.
+      await renewals.quiet(0)
     }
     expect(runs.names).toEqual(['long'])
     runs.open()

@@ -30,12 +30,14 @@ async function start(t: ManualSetup, kind: JobKind, queues?: string[]): Promise<
 async function pass(t: ManualSetup, ...steps: readonly number[]): Promise<void> {
   if (!(t.mill instanceof Client)) throw new TypeError('expected a client')
   const lane = Client.workersOf(t.mill).context().executor.lane('maintenance')
+  using statements = watchStatements(t.schema)
   for (const seconds of steps) {
     t.clock.leap(seconds * 1_000)
     for (let count = 0; count < 5; count += 1) {
       await setImmediate()
       await lane.run(stillPending, { ids: '{}' })
     }
+    await statements.quiet(0)
   }
 }
 

@@ -4,6 +4,7 @@ import type { Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
 import { assertRunsRecordedOnce, manualSetup, NOON, countRows } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', {
@@ -97,12 +98,15 @@ test('the timeout does not depend on the lease: it ends a run whose lease is ren
   const { id } = await mill.enqueue(visit, 'x', { timeout: '100s', lease: '30s' })
   await worker.start()
   await until(() => runs.now === 1)
+  using renewals = watchStatements(bench.schema, 'renew')
   for (let passed = 0; passed < 99_000; passed += 9_000) {
     clock.advance(9_000)
     await until(async () => {
       const job = await mill.jobs.get(id)
       return job?.state === 'running' && job.leaseEndsAt.getTime() > clock.now() + 15_000
     })
+    // The worker knows the new end only once it has the response.
+    await renewals.quiet(0)
   }
   clock.advance(1_000)
   await until(async () => (await mill.jobs.get(id))?.state === 'pending')

@@ -11,6 +11,7 @@ import { gate } from '../../support/gate.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { manualSetup, NOON, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const next = defineJob('next', { input: typed<string>() })
@@ -144,6 +145,7 @@ test('while a transaction is open its lease and all others are renewed in time',
   await mill.enqueueMany(book, ['plain', 'transaction'])
   await worker.start()
   await until(() => runs.now === 2)
+  using renewals = watchStatements(bench.schema, 'renew')
   for (let second = 0; second < 180; second += 5) {
     clock.advance(5_000)
     const isLate = async (): Promise<boolean> => {
@@ -153,6 +155,8 @@ test('while a transaction is open its lease and all others are renewed in time',
       return rows.length > 0
     }
     await until(async () => !(await isLate()))
+    // The worker knows the new end only once it has the response.
+    await renewals.quiet(0)
   }
   expect(signals.map((signal) => signal.aborted)).toEqual([false, false])
   runs.open()
