@@ -3,6 +3,7 @@ import { defineJob, StepFailedError, typed } from 'millrace'
 import { untilBlocked } from '../support/blocked.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
+import { watchStatements } from '../support/statements.ts'
 import { slowUnless } from '../support/tags.ts'
 import { until } from '../support/until.ts'
 import { startFlow, endOf, fail, flow, workOn, stepsOf } from './flows.ts'
@@ -22,8 +23,11 @@ async function loseWorker(t: ManualSetup, handler: FlowHandler): Promise<void> {
 
 /** Moves the clock only between runs, so that none times out. */
 async function endBetweenRuns(t: ManualSetup, id: string): Promise<unknown> {
+  using claims = watchStatements(t.schema, 'claim')
   await until(async () => {
     const job = await t.mill.jobs.get(id)
+    // A worker whose claim is in flight would sleep from the new time.
+    await claims.quiet(5)
     if (job?.state === 'pending') t.clock.leap(Math.max(0, job.dueAt.getTime() - t.clock.now()))
     return job !== null && 'finishedAt' in job
   })
