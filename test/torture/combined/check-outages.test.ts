@@ -168,3 +168,20 @@ test('a result that follows an expired lease must not complete a job that can ru
   expect(rulesOf(lost, returned)).toContain('at-least-once')
   expect(rulesOf(returned, lost)).not.toContain('at-least-once')
 })
+
+function rulesOfUnreadSignal(carry: string, outcome: Entry['outcome']) {
+  const again = runOf('a', 2, 1)
+  const ending = { what: 'ending', notes: [] } as const
+  const signalled = { what: 'signalled', job: 'a', note: 1, applied: 1 } as const
+  return violatedRules({
+    features: `ending=receive,workflow=steps,carry=${carry}`,
+    facts: [a.start, a.did(ending), again.start, signalled, again.did(ending)],
+    jobs: [{ run: 2, ...ended(outcome) }],
+  })
+}
+
+test('a signal may stay unread only if a run with a carry was lost after its empty receive', () => {
+  expect(rulesOfUnreadSignal('position', 'released')).not.toContain('signal-is-read')
+  expect(rulesOfUnreadSignal('position', 'paused')).toContain('signal-is-read')
+  expect(rulesOfUnreadSignal('none', 'released')).toContain('signal-is-read')
+})

@@ -69,6 +69,7 @@ export const EFFECT_RULES: Readonly<Record<string, Rule>> = {
       const read = only(final.facts, 'ending')[0]?.notes ?? []
       for (const { job: id, note, applied } of only(history.facts, 'signalled')) {
         const { length } = read.filter((each) => each === note)
+        if (length === 0 && note > read.length && keepsReceiveEmpty(history, final, read)) continue
         if (id === job.id && length !== applied)
           yield `${id} read note ${note} ${length} times, and its call reported applied: ${applied}`
       }
@@ -245,5 +246,18 @@ function hasNewerInput(history: History, id: string): boolean {
         // Two callers can enqueue the same revision.
         key === own?.key && (revision > own.revision || (revision === own.revision && job > id)),
     )
+  )
+}
+
+/** A `receive` stays empty if an earlier run has ended after it, and a saved carry or follow-up may depend on that. */
+function keepsReceiveEmpty(history: History, final: ObservedRun, read: readonly number[]): boolean {
+  const { carry, followUps } = history.trial
+  if (carry === 'none' && followUps === 'none') return false
+  return runsOf(history, final.job).some(
+    (run) =>
+      run.number < final.number &&
+      // Such a pause has opened it again.
+      run.entry?.outcome !== 'paused' &&
+      only(run.facts, 'ending').some(({ notes }) => notes.length === read.length),
   )
 }

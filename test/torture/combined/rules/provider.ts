@@ -53,11 +53,13 @@ function isInterrupted(run: ObservedRun): boolean {
 }
 
 /** A merge resets the failures, and so does a step that succeeds. */
-function wasReset({ jobs }: History, run: ObservedRun): boolean {
+function wasReset({ trial, jobs }: History, run: ObservedRun): boolean {
   const { job, entry } = run
   if (entry?.outcome !== 'retried' || entry.failures !== 0) return false
   return (
     has(run, 'step-recorded') ||
+    // The patch adds a step that logs no fact.
+    (trial.steps === 'checked' && only(run.facts, 'patched').some(({ value }) => value)) ||
     jobs.some((each) => each.id === job && countEntries(each, 'merged') > 0)
   )
 }
