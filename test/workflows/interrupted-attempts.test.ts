@@ -31,7 +31,7 @@ async function endBetweenRuns(t: ManualSetup, id: string): Promise<unknown> {
     if (job?.state === 'pending') t.clock.leap(Math.max(0, job.dueAt.getTime() - t.clock.now()))
     return job !== null && 'finishedAt' in job
   })
-  return endOf(t, id)
+  return await endOf(t, id)
 }
 
 /** A step whose first attempt hangs, and whose later ones throw. */
