@@ -231,8 +231,11 @@ test('a shutdown releases a run only after the result of its step is written', a
   await using t = await manualSetup()
   const other = await t.session()
   await other.query('begin; lock table steps in exclusive mode')
-  const worker = await workOn(t.mill, (run) => run.step('ship', () => 'shipped'))
+  let isShipped = false
+  const worker = await workOn(t.mill, (run) => run.step('ship', () => (isShipped = true)))
   const { id } = await t.mill.enqueue(flow)
+  // The worker's maintenance may wait for the table too.
+  await until(() => isShipped)
   await untilBlocked(t.sql)
   const stopped = worker.stop()
   // Time for a release that does not wait.

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { manualSetup, countRows } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { lease: '40s' })
@@ -18,7 +19,9 @@ test('a job whose claim arrives when its lease is nearly over goes back, and the
   await other.query('begin')
   await other.query('lock table leases in share mode')
   const [first, second] = [await mill.enqueue(visit), await mill.enqueue(visit)]
+  using statements = watchStatements(schema)
   await worker.start()
+  await until(() => statements.count('claim_jobs') > 0)
   await untilBlocked(sql)
   clock.advance(31_000)
   await other.query('rollback')

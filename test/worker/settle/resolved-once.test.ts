@@ -73,6 +73,7 @@ test('a worker that waited until ended runs were written continues afterwards, a
   await mill.enqueue(noop, 0)
   await worker.start()
   // This one is in flight alone, so that all others end in one statement.
+  await until(() => done === 1)
   await untilBlocked(sql)
   await mill.enqueueMany(
     noop,
