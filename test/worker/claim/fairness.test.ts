@@ -62,7 +62,7 @@ test(
   'when the priority whose turn it is has no jobs, another one takes the slot at once',
   { tags: ['slow'] },
   async () => {
-    await using bench = await setup()
+    await using bench = await manualSetup()
     const { mill } = bench
     const runs = gate()
     await mill.enqueueMany(visit, numbers(60), { priority: 2 })
